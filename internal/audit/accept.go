@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/muster-dev/muster/internal/disk/strictyaml"
 )
 
@@ -18,6 +20,8 @@ type Acceptance struct {
 	Until   time.Time `json:"until,omitzero"` // exclusive: midnight UTC after the last day
 	// Values takes the place of Until in an acceptance of [Finding.Accept].
 	Values string `json:"values,omitempty"`
+	// BlankSubject means that the file has the key subject without a value, as after a variable that was not set.
+	BlankSubject bool `json:"-"`
 }
 
 // Accept returns the acceptance of this finding with today's values, and of no other.
@@ -59,6 +63,8 @@ func ReadAcceptances(data []byte) ([]Acceptance, error) {
 		first, _, _ := strings.Cut(err.Error(), "\n")
 		return nil, fmt.Errorf("read the accepted findings: %s", first)
 	}
+	var nodes struct{ Accept []struct{ Subject yaml.Node } } // which tell an empty value from a missing key
+	_ = yaml.Unmarshal(data, &nodes)                         // it was decoded above
 	var all []Acceptance
 	for i, a := range file.Accept {
 		where := fmt.Sprintf("entry %d (%s)", i+1, cmp.Or(a.ID, "unknown"))
@@ -72,7 +78,8 @@ func ReadAcceptances(data []byte) ([]Acceptance, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: until is %q; give the last valid day, such as 2027-03-31", where, a.Until)
 		}
-		all = append(all, Acceptance{ID: a.ID, Subject: a.Subject, Reason: a.Reason, Until: last.AddDate(0, 0, 1)})
+		hasSubject := i < len(nodes.Accept) && !nodes.Accept[i].Subject.IsZero()
+		all = append(all, Acceptance{ID: a.ID, Subject: a.Subject, Reason: a.Reason, Until: last.AddDate(0, 0, 1), BlankSubject: hasSubject && a.Subject == ""})
 	}
 	return all, nil
 }

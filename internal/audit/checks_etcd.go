@@ -55,7 +55,7 @@ func checkEtcdControl(in Input, r *Report) {
 		}
 		for _, url := range c.Restores {
 			f := r.addFinding(etcdWouldBeReplaced, subject, "%s is a queued restore, so %s would return to a backup when a control-plane node is replaced", url, subject)
-			f.Next = fmt.Sprintf("complete that restore, or cancel it: %s", DeleteCommand(in, url))
+			f.Next = fmt.Sprintf("complete that restore, or cancel it: %s", DeleteCommand(in.Shell(), in.Spec.Cloud, url))
 		}
 	}
 }

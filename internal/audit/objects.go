@@ -31,12 +31,12 @@ func (in Input) writeObject(url, text string) shell.Line {
 	case "swift":
 		return shell.Command("echo %s | swift upload --object-name %s %s -", text, o.key, o.bucket)
 	default:
-		return shell.Command("echo %s | %s cp - %s", text, in.s3CLI(o), "s3://"+o.path())
+		return shell.Command("echo %s | %s cp - %s", text, s3CLI(in.Shell(), in.Spec.Cloud, o), "s3://"+o.path())
 	}
 }
 
 // DeleteCommand returns the command that deletes an object from one of a cluster's stores.
-func DeleteCommand(in Input, url string) shell.Line {
+func DeleteCommand(t shell.Target, on cluster.Cloud, url string) shell.Line {
 	switch o := parseObjectURL(url); o.scheme {
 	case "file":
 		return shell.Command("rm %s", o.path())
@@ -47,15 +47,15 @@ func DeleteCommand(in Input, url string) shell.Line {
 	case "swift":
 		return shell.Command("swift delete %s %s", o.bucket, o.key)
 	default:
-		return shell.Command("%s rm %s", in.s3CLI(o), "s3://"+o.path())
+		return shell.Command("%s rm %s", s3CLI(t, on, o), "s3://"+o.path())
 	}
 }
 
 // s3CLI returns aws s3. Outside AWS it gets the endpoint from the variable in which kOps has it. It does not set the credentials,
 // because a run removes whatever looks like a secret from its messages.
-func (in Input) s3CLI(o objectURL) shell.Line {
-	if o.scheme == "s3" && in.Spec.Cloud == cluster.AWS {
-		return in.Shell().AWS("s3")
+func s3CLI(t shell.Target, on cluster.Cloud, o objectURL) shell.Line {
+	if o.scheme == "s3" && on == cluster.AWS {
+		return t.AWS("s3")
 	}
 	return shell.Command(`aws --endpoint-url "$S3_ENDPOINT" s3`)
 }

@@ -11,13 +11,9 @@ func (s *setup) reconcile(env []string, more ...string) *command {
 // runUntil starts it and waits for a pattern in its output.
 func (s *setup) runUntil(pattern string, more ...string) *command {
 	s.Helper()
-	for range 3 {
-		if c := s.reconcile(nil, more...); c.waitOutput(pattern) {
-			return c
-		}
-	}
-	s.Fatal("this machine is too slow")
-	return nil
+	c := s.reconcile(nil, more...)
+	c.waitOutput(pattern)
+	return c
 }
 
 // wantStop checks that a command exits with 1 and texts in its output, and returns it.
@@ -29,19 +25,12 @@ func (s *setup) wantStop(start func() *command, texts ...string) *command {
 // wantExit checks a command's exit code and texts in its output, and returns it.
 func (s *setup) wantExit(want int, start func() *command, texts ...string) *command {
 	s.Helper()
-	for range 3 {
-		c := start()
-		code := c.wait()
-		if c.starved() {
-			continue
+	c := start()
+	code := c.wait()
+	for _, w := range texts {
+		if code != want || !strings.Contains(c.output(), w) {
+			s.Fatalf("muster exits %d; want %d, and that it says %q", code, want, w)
 		}
-		for _, w := range texts {
-			if code != want || !strings.Contains(c.output(), w) {
-				s.Fatalf("muster exits %d; want %d, and that it says %q", code, want, w)
-			}
-		}
-		return c
 	}
-	s.Fatal("this machine is too slow")
-	return nil
+	return c
 }

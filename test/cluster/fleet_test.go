@@ -105,7 +105,7 @@ func (f *labFleet) must(args ...string) string {
 	return out
 }
 
-// reconcile carries the fleet out until it ends or is killed. If the machine was too busy for a gate it does what an
+// reconcile carries the fleet out until it ends or is killed. If the machine was too busy for a check of the lab, it does what an
 // operator would.
 func (f *labFleet) reconcile(ctx context.Context, flags ...string) int {
 	args := append([]string{"reconcile", "--plan=waves.yaml", "--yes", "--wait", "--poll=500ms",
@@ -117,7 +117,7 @@ func (f *labFleet) reconcile(ctx context.Context, flags ...string) int {
 		}
 		f.Logf("exit code %d\n%s", code, out)
 		if f.retries == 5 || !slices.ContainsFunc(f.status().In(wave.Failed), func(c fleet.ClusterStatus) bool {
-			return strings.Contains(c.Why, `check "`) && !strings.Contains(c.Why, `check "seeded" failed`)
+			return strings.Contains(c.Why, `check "`) && !strings.Contains(c.Why, `check "seeded" failed`) && !strings.Contains(c.Why, "--max-api-outage")
 		}) {
 			return code
 		}
@@ -141,7 +141,7 @@ func (f *labFleet) want(state fleet.State, phases string) {
 		if at.State != state || c.Phase[0] != phases[i] || c.Begun == (c.Phase == wave.Waiting) {
 			f.Fatalf("%s %v, want %s %s", at.State, at.Clusters, state, phases)
 		}
-		if c.Phase == wave.Failed && !strings.Contains(c.Why, `check "seeded" failed`) {
+		if c.Phase == wave.Failed && !strings.Contains(c.Why, `check "seeded" failed`) && !strings.Contains(c.Why, "--max-api-outage") {
 			f.Errorf("%s %s; want it stopped by the seeded gate", c.Name, c)
 		}
 		if !f.isUp[i] {
@@ -270,9 +270,7 @@ func TestFleetMovesAStoredClusterThroughItsOwnContext(t *testing.T) {
 	})
 	s.do(0, "fleet", "pause", "--plan=waves.yaml", "--why=an incident")
 	code, status := c.wait(), s.do(0, "reconcile", "status")
-	if tooSlow.MatchString(status) {
-		t.Log("this machine is so busy that a gate stopped the cluster before the pause did")
-	} else if code != 3 || !strings.Contains(status, "an incident") {
+	if code != 3 || !strings.Contains(status, "an incident") {
 		t.Errorf("exit code %d; want 3, and the cluster paused:\n%s", code, status)
 	}
 	s.do(4, "fleet", "plan", "--no-probes") // its plan is under way

@@ -92,7 +92,7 @@ func (s *setup) spotEnds(group string) {
 	if _, err := ec2.NewFromConfig(s.awsConfig()).TerminateInstances(s.Context(), &ec2.TerminateInstancesInput{InstanceIds: ids}); err != nil {
 		s.Fatal(err)
 	}
-	if code := c.wait(); code != 0 && code != 3 && !c.starved() {
+	if code := c.wait(); code != 0 && code != 3 {
 		s.Fatalf("muster exits %d; want 0, or 3 at a hold", code)
 	}
 }

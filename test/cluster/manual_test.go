@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/test/manual"
 )
 
@@ -50,21 +49,12 @@ func newReader(t *testing.T) reader {
 	return r
 }
 
-// reconcile runs a line that starts or resumes a run. Like an operator, it repeats the line if the machine was too busy for
-// the availability check.
+// reconcile runs a line that starts or resumes a run.
 func (r reader) reconcile(want int, line string, edits ...manual.Edit) {
 	r.s.Helper()
-	for range 3 {
-		p := r.Start(line, edits...)
-		switch code := p.Wait(); {
-		case code == want:
-			return
-		case code != 1 || !tooSlow.MatchString(p.Output()):
-			r.s.Fatalf("exit code %d, want %d: %s", code, want, line)
-		}
-		fixture.Repeating(r.s.T, tooSlowReason)
+	if code := r.Start(line, edits...).Wait(); code != want {
+		r.s.Fatalf("exit code %d, want %d: %s", code, want, line)
 	}
-	r.s.Fatal("this machine is too slow")
 }
 
 // runStatus is part of what muster reconcile status prints in JSON.

@@ -18,7 +18,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
@@ -56,22 +55,17 @@ func (s *setup) paste(code int, output, pattern string) string {
 	return s.typeLine(code, found[len(found)-1])
 }
 
-// typeLine runs a command line in a shell, again if the machine was too busy for the check of availability.
+// typeLine runs a command line in a shell.
 func (s *setup) typeLine(code int, line string) string {
 	s.Helper()
-	for attempt := 1; ; attempt++ {
-		cmd := exec.CommandContext(s.Context(), "sh", "-c", line)
-		cmd.Dir = s.dir
-		out, _ := cmd.CombinedOutput()
-		s.Logf("$ %s\n%s", line, out)
-		switch got := cmd.ProcessState.ExitCode(); {
-		case got == code:
-			return string(out)
-		case attempt == 3 || !tooSlow.Match(out):
-			s.Fatalf("exit code %d, want %d", got, code)
-		}
-		fixture.Repeating(s.T, tooSlowReason)
+	cmd := exec.CommandContext(s.Context(), "sh", "-c", line)
+	cmd.Dir = s.dir
+	out, _ := cmd.CombinedOutput()
+	s.Logf("$ %s\n%s", line, out)
+	if got := cmd.ProcessState.ExitCode(); got != code {
+		s.Fatalf("exit code %d, want %d", got, code)
 	}
+	return string(out)
 }
 
 // A pipeline that only pastes what it is told migrates the cluster, and migrate and reconcile continue each other's run.

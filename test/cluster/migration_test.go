@@ -45,7 +45,6 @@ func (s *setup) runPlan(plan string, flags ...string) {
 			return
 		case code == 3 && strings.Contains(output, "muster reconcile approve"):
 			s.do(0, "reconcile", "approve")
-		case c.starved():
 		default:
 			s.Fatalf("muster %s exits %d; want 0, or 3 at a hold", strings.Join(c.args, " "), code)
 		}

@@ -193,8 +193,8 @@ func (c *command) stdout() string {
 	return c.out.String()
 }
 
-// waitOutput waits until the output matches a pattern. It returns false if the machine was too slow for that.
-func (c *command) waitOutput(pattern string) bool {
+// waitOutput waits until the output matches a pattern.
+func (c *command) waitOutput(pattern string) {
 	c.s.Helper()
 	re := regexp.MustCompile(pattern)
 	deadline := time.After(commandTimeout)
@@ -204,28 +204,10 @@ func (c *command) waitOutput(pattern string) bool {
 		case <-deadline:
 			c.s.Fatalf("muster %s has not said %q within %v; %s\n%s", strings.Join(c.args, " "), pattern, commandTimeout, c.s.booter, c.output())
 		case <-c.ended:
-			if c.wait(); c.starved() {
-				return false
-			}
+			c.wait()
 			c.s.Fatalf("muster %s ended before it said %q", strings.Join(c.args, " "), pattern)
 		}
 	}
-	return true
-}
-
-// tooSlow is the gate that stops a run if the machine starves the API server.
-var tooSlow = regexp.MustCompile(`check "the API stayed available from [^"]+" failed`)
-
-const tooSlowReason = "the API server was too slow for the check of availability"
-
-// starved reports whether a command ended because the machine is too busy for the gate on availability. An operator would
-// run it again as well.
-func (c *command) starved() bool {
-	if c.cmd.ProcessState.ExitCode() != 1 || !tooSlow.MatchString(c.output()) {
-		return false
-	}
-	fixture.Repeating(c.s.T, tooSlowReason)
-	return true
 }
 
 // commandTimeout bounds one command. A dry run that tries many fixes with the real kOps is the longest.

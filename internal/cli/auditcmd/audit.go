@@ -207,6 +207,7 @@ func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error 
 	if err != nil {
 		return err
 	}
+	findings.WarnOfOtherSubjects(s.Err, accepted, v.Report.Findings)
 	if ready != 0 {
 		answer := readiness{Readiness: audit.ReadyFor(v.Input, v.Report, ready)}
 		if kops != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin/download"
 	"github.com/muster-dev/muster/internal/migrate/live"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -167,11 +166,11 @@ func runsKops(p plan.Problem) bool { return p.Via != plan.Lab && p.To != cluster
 
 // findKopsForRollback finds the binary with which a rollback restores launch templates, if it has to.
 func (o *reconcileOptions) findKopsForRollback(ctx context.Context, s console.Streams, q runner.Request) error {
-	file, reached := q.History.Plan, q.History.Status.Reached
-	updated := slices.ContainsFunc(file.Steps[min(q.To, reached):reached], func(s plan.Planned) bool {
+	file := q.History.Plan
+	updated := slices.ContainsFunc(q.StepsToUndo(), func(s plan.Planned) bool {
 		return s.ID.Updates() != "" || s.ID.CreatesLoadBalancer() && file.Problem.ReplacesClassic()
 	})
-	if q.Direction != journal.Back || !updated || !runsKops(file.Problem) || file.KopsVersion() == "" {
+	if !updated || !runsKops(file.Problem) || file.KopsVersion() == "" {
 		return nil
 	}
 	_, err := o.findKops(ctx, s, readLocalFlags(file), kopsToRollBack(file.KopsVersion())) // the executor reports a missing one

@@ -144,15 +144,8 @@ func (m *migration) open(q runner.Request) (openRun, error) {
 	// At an approval the run ends and releases its lock, so that the answer can take as long as it needs.
 	q.Store, q.EndForApproval = m.store, question.CanAsk(m.s)
 	r, err := m.openRun(m.cmd, m.s, q)
-	if err != nil {
-		return r, err
-	}
-	if err = r.Obstacle(); err == nil {
-		return r, nil
-	}
-	r.Close()
-	if _, blocked := errors.AsType[*reconcile.RefusedError](err); blocked {
-		err = m.askOrRefuse(m.cmd.Context(), *r.Verdict())
+	if blocked, ok := errors.AsType[*runner.BlockedError](err); ok {
+		err = m.askOrRefuse(m.cmd.Context(), blocked.Verdict)
 	}
 	return r, err
 }

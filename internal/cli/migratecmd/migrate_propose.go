@@ -27,9 +27,6 @@ type proposal struct {
 	seen    *observe.Cluster
 	verdict verdict.Verdict
 	preview dryRun
-	// denied is what the run needs and the kubeconfig does not allow, and accessErr why that is unknown.
-	denied    []string
-	accessErr error
 	// listsSteps is set with -v in a dry run, and after answers about changes, which a dry run would lack.
 	listsSteps bool
 }
@@ -48,12 +45,13 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 	if err != nil {
 		return err
 	}
+	denied := d.Denied
+	d.Denied = nil // which does not fail a dry run, since that needs only read-only credentials
 	w := m.s.Out
 	if !onlyShows && !m.yes {
 		w = besideQuestion(m.s)
 	}
 	p := proposal{seen: seen, verdict: *cmp.Or(r.Verdict(), &v), preview: d, listsSteps: m.verbose && (onlyShows || m.hasAnswered)}
-	p.denied, p.accessErr = r.DeniedAccess(ctx)
 	m.printProposal(ctx, w, p)
 	if len(missing) > 0 {
 		return console.Usagef("%s", describeMissingKops(missing))
@@ -69,11 +67,9 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 		return console.Refusef("%s", why)
 	case isAnother:
 		return console.Refusef("this is not the plan of run %s, since the cluster, the flags or Muster have changed; nothing was changed. To start this one: %s", console.Cell(m.onlyRun), m.startCommand(file))
-	case onlyShows && len(p.denied) == 0 && len(d.Upgrade.Denied) > 0:
-		m.printDeniedReads(file, d.Upgrade.Denied)
+	case onlyShows:
+		m.endDryRun(file, denied, d.Upgrade.Denied)
 		return nil
-	case onlyShows || len(p.denied) > 0:
-		return m.endWithoutStart(file, p.denied)
 	}
 	r.start = m.startCommand(file)
 	if m.yes {
@@ -88,18 +84,18 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 	return m.proceed(ctx, r, r.ConsentTo(d.Preview))
 }
 
-// endWithoutStart ends a dry run, or a command whose kubeconfig is denied something. A dry run needs only read-only credentials, so
-// it does not fail for that.
-func (m *migration) endWithoutStart(file plan.File, denied []string) error {
-	switch what := strings.Join(denied, " or "); {
-	case len(denied) == 0:
-		fmt.Fprintf(m.s.Out, "Ready. %s To start: %s\n", nothingChanged, m.startCommand(file))
-	case m.mayChange():
-		return console.Usagef("the kubeconfig's user may not %s, so no node could be drained; nothing was changed. To get an admin's credentials: %s", what, m.reader().ExportKubeconfig())
-	default:
-		fmt.Fprintf(m.s.Out, "Not ready: the kubeconfig's user may not %s. %s To start with an admin's credentials: %s\n", what, nothingChanged, m.startCommand(file))
+// endDryRun prints the last line of a dry run without blockers. Its credentials may lack what a drain needs, or what the audit reads.
+func (m *migration) endDryRun(file plan.File, deniedAccess, deniedReads []string) {
+	verdict, with := "Ready", ""
+	if len(deniedAccess) > 0 {
+		verdict, with = "Not ready: "+describeDenied(deniedAccess), " with an admin's credentials"
+	} else if len(deniedReads) > 0 {
+		verdict, with = "No blockers found, but some checks could not run", " with credentials that allow them"
+		for _, what := range deniedReads {
+			console.PrintAdvice(m.s.Out, m.s.Width(), "unknown", what)
+		}
 	}
-	return nil
+	fmt.Fprintf(m.s.Out, "%s. %s To start%s: %s\n", verdict, nothingChanged, with, m.startCommand(file))
 }
 
 // printProposal prints the details first, so that the plan and its cautions are on the screen with the question.
@@ -136,9 +132,6 @@ func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) 
 func (m *migration) cautionsOfThisCall(p proposal) (all []caution) {
 	add := func(text string) {
 		all = append(all, caution{severity: audit.Medium, text: humanize.Capitalize(strings.TrimSuffix(text, "."))})
-	}
-	if p.accessErr != nil {
-		add("it was not checked whether the kubeconfig's user may drain nodes: " + humanize.FirstLine(p.accessErr))
 	}
 	if failing := p.preview.Failing; len(failing) > 0 && !slices.ContainsFunc(p.verdict.Warnings(), func(f audit.Finding) bool { return f.ID == "MU714" }) {
 		add("the cluster does not pass validation: " + strings.Join(lists.Map(failing, journal.Failure.String), "; "))

@@ -228,17 +228,5 @@ func (m *migration) rollBack(ctx context.Context, file plan.File) error {
 		return err
 	}
 	defer r.Close()
-	d, err := m.previewOrRefuse(ctx, r)
-	if err != nil {
-		return err
-	}
-	w := besideQuestion(m.s)
-	fmt.Fprintf(w, "The rollback has %s.\n", d.describeTotals())
-	d.printRollbackCaveats(w)
-	fmt.Fprintf(w, "Every command and resource: %s\n", m.commands().Rollback().Add("--dry-run"))
-	if agreed, err := question.Confirm(ctx, m.s, "Roll back?"); !agreed {
-		return cmp.Or(err, m.postponed())
-	}
-	result, err := m.runLive(ctx, m.s, r, r.ConsentTo(d.Preview))
-	return m.finish(ctx, m.s, r, result, err)
+	return m.askAndRollBack(ctx, m.s, r, m.postponed)
 }

@@ -150,6 +150,7 @@ func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict
 
 // refuse prints why the migration cannot start, and returns the error for that.
 func (m *migration) refuse(v verdict.Verdict) error {
+	findings.WarnOfOtherSubjects(m.s.Err, m.accepted, v.Report.Findings)
 	findings.PrintBlockers(m.s.Out, m.s.Width(), v.Report)
 	switch {
 	case len(v.Blockers) > 0:
@@ -170,5 +171,9 @@ func (m *migration) refuse(v verdict.Verdict) error {
 	if f, ok := lists.Find(v.Blockers, audit.Finding.IsForTheOperatorToJudge); ok {
 		fmt.Fprintf(m.s.Out, "To let such a change happen, accept it with --accept; see: %s\n", findings.ExplainCommand(f))
 	}
-	return console.Refusef("%s; nothing was changed. Fix that, then run: %s", humanize.Count(len(v.Blockers), "blocker"), m.againWith(v.KopsInstead()))
+	again := m.againWith(v.KopsInstead())
+	if m.dryRun {
+		again = again.Add("--dry-run")
+	}
+	return console.Refusef("%s; nothing was changed. Fix that, then run: %s", humanize.Count(len(v.Blockers), "blocker"), again)
 }

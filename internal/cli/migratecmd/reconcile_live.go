@@ -39,6 +39,13 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 	showing, end := context.WithCancel(context.WithoutCancel(ctx))
 	var shown sync.WaitGroup
 	shown.Go(func() { _ = view.Run(showing) }) // ends with its context only
+	shown.Go(func() {
+		select {
+		case <-ctx.Done():
+			view.Interrupted()
+		case <-showing.Done():
+		}
+	})
 	result, err = r.Run(ctx, consent, flags, view)
 	end()
 	shown.Wait()
@@ -56,7 +63,7 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 	default:
 		fmt.Fprintln(s.Err, o.describeInterrupt(result, cfg))
 	}
-	if result.KeptLock && result.Ended != runstate.EndedStopped { // a stop has a row for it
+	if result.KeptLock && result.Ended != runstate.EndedStopped && result.Ended != runstate.EndedInterrupted { // a stop has a row for it
 		console.Warnf(s.Err, "%s", keptLockNotice)
 	}
 	return result, err
@@ -151,7 +158,7 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			if err != nil {
 				return "", err
 			}
-			return "interrupted: cleaning up", self.Signal(os.Interrupt)
+			return "", self.Signal(os.Interrupt)
 		}},
 	}
 }

@@ -36,8 +36,10 @@ func (d dryRun) printStep(w io.Writer, s reconcile.PreviewStep, next bool) {
 	switch {
 	case s.Unknown != "" && next:
 		lines = append(lines, "cannot be previewed: "+s.Unknown)
-	case s.Unknown != "":
+	case s.Unknown != "" && d.verbose:
 		lines = append(lines, "the details depend on earlier steps: "+s.Unknown)
+	case s.Unknown != "":
+		lines = append(lines, "the details depend on earlier steps")
 	}
 	for _, g := range stepChecks(s) {
 		lines = append(lines, formatCheckResultLine(g))

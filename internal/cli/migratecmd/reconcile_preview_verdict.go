@@ -63,12 +63,17 @@ func (d dryRun) problems(t checkTally) (all []string) {
 		}
 	}
 	add(len(d.Missing) > 0, console.Count(len(d.Missing), "requirement is", "requirements are")+" missing")
+	add(len(d.Denied) > 0, describeDenied(d.Denied))
 	add(t.failed > 0, humanize.Count(t.failed, "check")+" failed")
 	add(t.unknown > 0, humanize.Count(t.unknown, "check")+" could not be evaluated")
 	add(len(d.Changed) > 0, "something else has changed the cluster")
 	add(len(d.Steps) > 0 && d.Steps[0].Unknown != "", "the next step cannot be previewed")
 	add(d.Control.Paused != nil && d.Control.Abort == nil, "the run is paused")
 	return all
+}
+
+func describeDenied(access []string) string {
+	return "the kubeconfig's user may not " + strings.Join(access, " or ")
 }
 
 // nextCommand says what to type to do what the dry run shows.

@@ -57,7 +57,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	if d == journal.Forward && h.Status.Over == runstate.EndedDone {
 		return o.reportNothingToDo(s)
 	}
-	request := runner.Request{History: h, Store: st, Direction: d, DryRun: o.isDryRun()}
+	request := runner.Request{History: h, Store: st, Direction: d, DryRun: o.isDryRun(), ListsRefusal: true}
 	if d == journal.Back && to != "0" {
 		step, err := file.FindStep(to)
 		if err != nil {
@@ -69,6 +69,9 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 		return err
 	}
 	r, err := o.openRun(cmd, s, request)
+	if blocked, ok := errors.AsType[*runner.BlockedError](err); ok {
+		findings.WarnOfOtherSubjects(s.Err, o.accepted, blocked.Verdict.Report.Findings)
+	}
 	if err != nil {
 		return err
 	}
@@ -77,10 +80,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 		return o.runDry(ctx, s, r)
 	}
 	if o.asks {
-		return o.askAndRollBack(ctx, s, r)
-	}
-	if err := r.Obstacle(); err != nil {
-		return err
+		return o.askAndRollBack(ctx, s, r, func() error { return nil })
 	}
 	statestore.PrintUpgrade(s.Err, console.PageWidth, r.Upgrade())
 	result, err := o.runLive(ctx, s, r, r.Consent())
@@ -156,7 +156,7 @@ func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, r open
 	if _, unfinished := errors.AsType[*reconcile.UnfinishedError](err); unfinished && result.Ended == runstate.EndedStopped {
 		return o.reportEnd(s, result, cfg) // its reason is the error
 	}
-	if _, unfinished := errors.AsType[*reconcile.UnfinishedError](err); unfinished && len(result.Stop.Sentences) > 0 {
+	if _, unfinished := errors.AsType[*reconcile.UnfinishedError](err); unfinished && result.Stop.Cause != "" {
 		return o.unfinishedError(err, result, cfg.Direction)
 	}
 	if err != nil {

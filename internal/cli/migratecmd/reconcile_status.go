@@ -86,11 +86,12 @@ type statusOutput struct {
 	ApprovalPrompt   *runstate.ApprovalPrompt `json:"approvalPrompt,omitempty"`
 	// Approvals are those of steps that have not started.
 	Approvals []runstate.Approval `json:"approvals"`
+	Stop      runstate.Stop       `json:"stop,omitzero"`
 }
 
 func (v statusView) toJSON() statusOutput {
 	st := v.at.status
-	out := statusOutput{Status: st, RunState: v.RunState, Direction: string(st.Pass.Direction), Steps: len(st.Pass.Steps), Done: st.Pass.Done}
+	out := statusOutput{Status: st, RunState: v.RunState, Direction: string(st.Pass.Direction), Steps: len(st.Pass.Steps), Done: st.Pass.Done, Stop: v.stop()}
 	out.WaitsForApproval, out.Approvals = st.IsAwaitingApproval(), st.Approvals()
 	if next, ok := st.Next(); ok {
 		out.Next = &next
@@ -127,12 +128,16 @@ func (v statusView) print(w io.Writer) {
 	fmt.Fprintln(w, strings.TrimRight(rows.String(), "\n"))
 }
 
-// stop says how the run has left the cluster. It is zero while a process works on the run.
+// stop is zero while a process works on the run, and at an approval.
 func (v statusView) stop() runstate.Stop {
 	if v.State.Active() || v.State == journal.StateAwaitingApproval {
 		return runstate.Stop{}
 	}
-	return v.at.record.Stop()
+	stop := v.at.record.Stop(v.Outage, v.AsOf)
+	if v.State == journal.StateAwaitingManual { // a process that waits has journaled no end
+		stop.Cause = runstate.CauseWaiting
+	}
+	return stop
 }
 
 // hasLiveOwner reports whether a live process has the cluster's lock.
@@ -193,7 +198,7 @@ func (v statusView) addCurrentStepRows(rows *runstate.Rows) {
 	rows.Add("Working on", v.openActions()...)
 	add("Nodes", v.rollProgress())
 	add("Downtime", v.at.record.Plan.Problem.Downtime(next.ID).Description)
-	if !v.stop().IsUrgent() { // the check may not hold any more
+	if !v.stop().Urgent { // the check may not hold any more
 		add("Last passed", v.lastVerified())
 	}
 	switch rollback, ok := v.availableRollback(); {
@@ -237,6 +242,7 @@ func (v statusView) addSuggestedCommandRows(rows *runstate.Rows) {
 	if st.Control.Paused != nil && !v.State.Final() && v.at.unsafe == nil {
 		rows.AddCommands("end pause", t.Muster("reconcile resume"))
 	}
+	rollback, _ := v.availableRollback()
 	switch {
 	case v.State == journal.StateDone:
 		rows.AddCommands("report", t.Muster("report cluster"))
@@ -252,9 +258,10 @@ func (v statusView) addSuggestedCommandRows(rows *runstate.Rows) {
 		rows.AddCommands("unlock", v.flags.unlockCommand())
 		rows.AddCommands("then resume", v.resumeCommand())
 	case !v.hasLiveOwner():
-		rows.AddCommands("resume", v.resumeCommand())
+		v.flags.addWaysOn(rows, v.stop(), st.Pass.Direction, len(rollback.Steps) > 0)
+		return
 	}
-	if rollback, ok := v.availableRollback(); ok && len(rollback.Steps) > 0 {
+	if len(rollback.Steps) > 0 {
 		rows.Add("roll back", v.at.hints.PreviewRollback())
 	}
 }

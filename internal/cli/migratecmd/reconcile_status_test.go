@@ -62,7 +62,7 @@ func TestARollbackOfAnIncompleteUpdateIsUrgentUntilItHasRestoredTheTemplates(t *
 	r.write(journal.Entry{Kind: journal.Intent, Step: update, Action: "update"}, journal.IntentDetail{})
 	back := []plan.Planned{{Number: 1, ID: plan.StepRestoreWorkers}, {Number: 2, ID: plan.StepRemovePolicy}}
 	r.write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: r.file.ID, Pass: 2, Direction: journal.Back, Steps: back})
-	if got := r.status(); !strings.Contains(got, "THIS IS URGENT: "+runstate.RiskUpdate+". Continue now.") {
+	if got := r.status(); !strings.Contains(got, "THIS IS URGENT: "+runstate.UpdateIncomplete.String()+".\nContinue now.") {
 		t.Errorf("before the restore:\n%s", got)
 	}
 	r.write(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(back[0]), Result: runstate.ResultDone}, journal.OutcomeDetail{})

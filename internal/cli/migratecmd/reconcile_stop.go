@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
@@ -36,7 +37,7 @@ func (o *reconcileOptions) waitError(r reconcile.Result, cfg reconcile.Config) e
 func (f *runFlags) postponedError(ctx context.Context, s console.Streams) error {
 	var stop runstate.Stop
 	if at, err := f.readRunState(ctx, s); err == nil { // the question has shown the same
-		stop = at.record.Stop()
+		stop = at.record.Stop(at.status.Outage(), time.Now())
 	}
 	var rows runstate.Rows
 	rows.AddCommands("continue", f.Shell().Muster("migrate"))
@@ -46,31 +47,53 @@ func (f *runFlags) postponedError(ctx context.Context, s console.Streams) error 
 // describeInterrupt returns the last lines of a run that was interrupted.
 func (o *reconcileOptions) describeInterrupt(r reconcile.Result, cfg reconcile.Config) string {
 	what := "Interrupted" + describeStep(r) + ". The journal has the progress so far."
-	if r.Outage != nil {
-		return joinParagraphs(what, r.Stop.String(), o.describeOutage(r, cfg))
-	}
+	return joinParagraphs(describeSuccessors(r.Outage), what, o.describeStop(r, cfg.Direction))
+}
+
+// describeStop returns what ends the output of every unfinished run: how urgent that is, what to do first, and the commands.
+func (o *reconcileOptions) describeStop(r reconcile.Result, d journal.Direction, inspect ...shell.Line) string {
 	var rows runstate.Rows
-	o.addResumeCommands(&rows, r, cfg.Direction)
-	return joinParagraphs(what, r.Stop.String(), rows.String())
+	if r.KeptLock {
+		rows.Add("Lock", keptLockNotice)
+	}
+	if r.Outage != nil {
+		rows.Add("Outage", r.Outage.Headline())
+	} else if r.Stop.Cluster != runstate.EtcdDataLost {
+		rows.AddCommands("inspect", inspect...)
+	}
+	o.addWaysOn(&rows, r.Stop, d, r.CanRollBack)
+	return joinParagraphs(r.Stop.String(), rows.String())
+}
+
+// addWaysOn adds the commands that a stop's first instruction names.
+func (f *runFlags) addWaysOn(rows *runstate.Rows, stop runstate.Stop, d journal.Direction, canRollBack bool) {
+	if !stop.Overdue {
+		rows.AddCommands("resume", f.resumeCommand(d))
+	}
+	switch {
+	case !canRollBack, stop.Cluster == runstate.EtcdDataLost: // a rollback brings no data back
+	case stop.Cluster == runstate.APIDown:
+		rows.AddCommands("roll back", f.commands().Rollback().Add("--yes"))
+	default:
+		rows.Add("roll back", f.commands().PreviewRollback())
+	}
+	if stop.Cause == runstate.CauseChanged && d != journal.Abort {
+		rows.AddCommands("abort", f.Shell().Muster("reconcile abort").Add("--yes"))
+	}
+}
+
+// describeSuccessors returns what is known of the new control-plane instances during an outage; empty for nil.
+func describeSuccessors(o *journal.Outage) string {
+	var rows runstate.Rows
+	if o != nil {
+		rows.Add("Successor", o.Details()...)
+	}
+	return rows.String()
 }
 
 // unfinishedError adds the state of the cluster to an error that has ended a run without a result, such as the loss of the lock.
 func (o *reconcileOptions) unfinishedError(err error, r reconcile.Result, d journal.Direction) error {
-	var rows runstate.Rows
-	rows.AddCommands("inspect", o.commands().Status())
-	rows.AddCommands("resume", o.resumeCommand(d))
-	state := r.Stop.String()
-	if errors.Is(err, lock.ErrLost) {
-		state += "\nAnother process may have taken over the run, so check its status first."
-	}
-	return fmt.Errorf("%w\n\n%s", err, joinParagraphs(state, rows.String()))
-}
-
-func (o *reconcileOptions) addResumeCommands(rows *runstate.Rows, r reconcile.Result, d journal.Direction) {
-	rows.AddCommands("resume", o.resumeCommand(d))
-	if r.CanRollBack {
-		rows.Add("roll back", o.commands().PreviewRollback())
-	}
+	return fmt.Errorf("%w\n\n%s", err, o.describeStop(r, d, o.commands().Status()))
 }
 
 // describeStep returns " in step 7 (canary)"; empty after the last step.
@@ -91,29 +114,23 @@ func joinParagraphs(texts ...string) string {
 func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconcile.Config) error {
 	_, title, _ := strings.Cut(r.Step, ", ") // which the only action of a step repeats
 	why, evidence, _ := strings.Cut(strings.TrimPrefix(r.Why, title+": "), "\n")
-	for _, line := range truncateEvidence(evidence) {
-		fmt.Fprintln(w, "  "+line)
-	}
 	if len(r.Changed) > 0 {
 		why += " (" + strings.Join(r.Changed, "; ") + ")"
 	}
+	const mostBelow = 2 // lines of evidence that fit on the screen with the rest
+	lines := truncateEvidence(evidence)
+	for _, line := range lines {
+		if len(lines) <= mostBelow {
+			why += "\n  " + line
+		} else {
+			fmt.Fprintln(w, "  "+line)
+		}
+	}
+	if successors := describeSuccessors(r.Outage); successors != "" {
+		fmt.Fprintln(w, successors)
+	}
 	what := map[journal.Direction]string{journal.Back: "the rollback ", journal.Abort: "the abort "}[cfg.Direction] + r.Ended + describeStep(r) + ": " + why
-	if r.Outage != nil {
-		return errors.New(joinParagraphs(what, r.Stop.String(), o.describeOutage(r, cfg)))
-	}
-	var rows runstate.Rows
-	if r.KeptLock {
-		rows.Add("Lock", keptLockNotice)
-	}
-	if len(r.Changed) > 0 {
-		rows.Add("Fix", "undo that change and resume, or abort and make a new plan")
-	}
-	rows.AddCommands("inspect", o.inspectCommands(r)...)
-	o.addResumeCommands(&rows, r, cfg.Direction)
-	if len(r.Changed) > 0 && cfg.Direction != journal.Abort {
-		rows.AddCommands("abort", o.Shell().Muster("reconcile abort").Add("--yes"))
-	}
-	return errors.New(joinParagraphs(what, r.Stop.String(), rows.String()))
+	return errors.New(joinParagraphs(what, o.describeStop(r, cfg.Direction, o.inspectCommands(r)...)))
 }
 
 // inspectCommands returns commands that show more about a stop, and change nothing.

@@ -2,7 +2,6 @@ package migratecmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll"
@@ -28,6 +26,9 @@ type terminalRun struct {
 	term      *ptytest.Session
 	interrupt context.CancelFunc
 	action    reconcile.Action
+	// config has what a test adds to the run, and seen is the cluster.
+	config reconcile.Config
+	seen   reconcile.Snapshot
 }
 
 // withoutKops hides this machine's binaries of kOps, and returns the directory that is PATH and the user's cache.
@@ -78,8 +79,8 @@ func newTerminalRun(t *testing.T, next plan.StepID) *terminalRun {
 	return r
 }
 
-func (*terminalRun) ObserveCluster(context.Context) (reconcile.Snapshot, error) {
-	return reconcile.Snapshot{}, nil
+func (r *terminalRun) ObserveCluster(context.Context) (reconcile.Snapshot, error) {
+	return r.seen, nil
 }
 
 func (r *terminalRun) Actions(context.Context, plan.Planned) ([]reconcile.Action, error) {
@@ -91,7 +92,7 @@ func (*terminalRun) AdviseApproval(context.Context, plan.Planned) []string {
 }
 
 // run resumes the run, and prints how it ends.
-func (r *terminalRun) run() {
+func (r *terminalRun) run() reconcile.Result {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	defer cancel()
 	r.interrupt = cancel
@@ -99,7 +100,8 @@ func (r *terminalRun) run() {
 		r.write(journal.Entry{Kind: journal.Intent, Step: journal.StepKey(r.file.Steps[r.done])}, journal.IntentDetail{})
 	}
 	r.view()
-	cfg := reconcile.Config{Plan: r.file, Store: r.store, Executor: r, Owner: "ada", Direction: journal.Forward}
+	cfg := r.config
+	cfg.Plan, cfg.Store, cfg.Executor, cfg.Owner, cfg.Direction = r.file, r.store, r, "ada", journal.Forward
 	result, err := reconcile.Run(ctx, cfg)
 	switch {
 	case ctx.Err() != nil:
@@ -109,6 +111,7 @@ func (r *terminalRun) run() {
 	case result.Prompt == nil:
 		r.print(r.m.reportEnd(r.m.s, result, cfg))
 	}
+	return result
 }
 
 func (r *terminalRun) print(err error) { fmt.Fprintln(r.m.s.Err, "muster:", err) }
@@ -150,116 +153,6 @@ func (r *terminalRun) roll(then func(reconcile.Supervisor) error, detached ...st
 	}}}
 }
 
-func TestEachKindOfStopInATerminal(t *testing.T) {
-	const (
-		calm      = "\n\nThis is not urgent: no node depends on the muster process.\n"
-		untouched = "The migration has replaced no node so far.\n"
-		detached  = untouched + "Muster has uncordoned i-0a1, but left it detached from the instance group.\n" +
-			"Do not repair that by hand. Continuing or rolling back repairs it.\n"
-		update = "\n\nTHIS IS URGENT: the update may be incomplete, so new nodes may be unable to\n  join. Continue or roll back now.\n" + untouched
-		doNot  = "Do not run kops update or your pipelines until the run has ended.\n\n"
-		// Neither command has --yes, since both ask.
-		resume  = "  resume       muster migrate atlas.k8s.local --run {{\\w+}}"
-		goOn    = resume + "\n  roll back    muster rollback atlas.k8s.local"
-		inspect = "  inspect      {{(.*\n)+}}"
-	)
-	for name, tt := range map[string]struct {
-		step   plan.StepID
-		script func(*terminalRun)
-		want   string
-	}{
-		"an interrupt during a drain": {
-			plan.StepRollWorkers,
-			func(r *terminalRun) {
-				r.roll(func(reconcile.Supervisor) error { r.interrupt(); return context.Canceled }, "i-0a1")
-			},
-			"Interrupted in step 3 (roll-workers). The journal has the progress so far." + calm + detached + doNot + goOn,
-		},
-		"an interrupt during an update": {
-			plan.StepUpdateWorkers,
-			func(r *terminalRun) { r.do(func(ctx context.Context) error { r.interrupt(); return ctx.Err() }) },
-			"Interrupted in step 2 (update-workers). The journal has the progress so far." + update + doNot + goOn,
-		},
-		"an update that fails": {
-			plan.StepUpdateWorkers,
-			func(r *terminalRun) { r.do(func(context.Context) error { return errors.New("access denied") }) },
-			"muster: stopped in step 2 (update-workers): run kOps: access denied" + update + doNot + inspect + goOn,
-		},
-		"a check that fails": {
-			plan.StepProve,
-			func(r *terminalRun) {
-				r.action = reconcile.Action{ID: "test", Gates: []reconcile.Gate{{Name: "port 3988", Check: func(context.Context) (journal.Verdict, string) {
-					return journal.Fail, "refused"
-				}}}}
-			},
-			`muster: stopped in step 1 (prove): check "port 3988" failed: refused` + calm + untouched + doNot + inspect + goOn,
-		},
-		"a blocked drain": {
-			plan.StepRollWorkers,
-			func(r *terminalRun) {
-				r.roll(func(reconcile.Supervisor) error { return errors.New("drain node i-0a1: blocked") }, "i-0a1")
-			},
-			"muster: stopped in step 3 (roll-workers): drain node i-0a1: blocked" + calm + detached + doNot + inspect + goOn,
-		},
-		"a worker that does not join": {
-			plan.StepRollWorkers,
-			func(r *terminalRun) {
-				r.roll(func(reconcile.Supervisor) error { return errors.New("i-0b2 has not registered") })
-			},
-			"muster: stopped in step 3 (roll-workers): i-0b2 has not registered" + calm + untouched + "Muster has returned i-0a1 to service.\n" + doNot + inspect + goOn,
-		},
-		"a control-plane node that is down": {
-			plan.StepRollControlPlane,
-			func(r *terminalRun) {
-				r.roll(func(s reconcile.Supervisor) error {
-					return errors.Join(s.Terminating("i-0a1", "it was drained"), errors.New("i-0b2 has not registered"))
-				})
-			},
-			"muster: stopped in step 4 (roll-control-plane): i-0b2 has not registered\n\n" +
-				"THIS IS URGENT: a control-plane node may be down, and one more failure can take\n  the API down. Continue or roll back now.\n" +
-				"The migration has replaced 3 workers so far.\n" +
-				"Muster has asked the cloud to terminate i-0a1, and has not finished replacing\n  it.\n" + doNot + inspect + goOn,
-		},
-		"an API that is down": {
-			plan.StepRollControlPlane,
-			func(r *terminalRun) {
-				r.write(journal.Entry{Kind: journal.Note, Result: runstate.ResultAPIDown}, journal.OutageDetail{})
-				r.roll(func(reconcile.Supervisor) error { return errors.New("timed out") })
-			},
-			"muster: stopped in step 4 (roll-control-plane): timed out\n\n" +
-				"THIS IS URGENT: the API was down when Muster last checked, although pods on\n  workers keep running.\n{{(.+\n)+}}" + doNot +
-				"  Outage       {{(.+\n)+}}\n  roll back    muster rollback atlas.k8s.local --yes",
-		},
-		"a pause": {
-			plan.StepRollWorkers,
-			func(r *terminalRun) { r.must(r.play("pause")) },
-			"muster: paused by {{(.+\n)*.+}}" + calm + untouched + doNot + "  then resume  muster migrate atlas.k8s.local --run {{\\w+}}",
-		},
-		"a lost lock": {
-			plan.StepRollWorkers,
-			func(r *terminalRun) {
-				r.roll(func(s reconcile.Supervisor) error {
-					_, err := lock.Break(r.t.Context(), r.store, runstate.LockKey(r.m.Name))
-					return errors.Join(err, s.CheckLock(r.t.Context()))
-				})
-			},
-			"muster: {{(.+\n)*.+}}" + calm + untouched + "Muster may have left i-0a1 cordoned or detached.\n" +
-				"Do not repair that by hand. Continuing or rolling back repairs it.\n" + strings.TrimSuffix(doNot, "\n") +
-				"Another process may have taken over the run, so check its status first.\n\n  inspect      muster status atlas.k8s.local\n" + resume,
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := newTerminalRun(t, tt.step)
-			tt.script(r)
-			r.run()
-			r.term.WantScreen(tt.want)
-			if status := r.status(); strings.Contains(status, "URGENT") != strings.Contains(tt.want, "URGENT") || !strings.Contains(status, "Do not run kops update") {
-				t.Errorf("status disagrees:\n%s", status)
-			}
-		})
-	}
-}
-
 func TestTheApprovalAndTheAnswerLaterInATerminal(t *testing.T) {
 	r := newTerminalRun(t, plan.StepRollControlPlane)
 	r.run()
@@ -272,7 +165,7 @@ Muster has replaced 3 workers.
 
 Next is step 4 (roll-control-plane): replace 3 control-plane nodes.
 It takes about 30 min, without API downtime.
-The reason: they use gossip until then.
+They use gossip until then.
 A rollback now replaces 3 nodes. After this step, it replaces 6.
 Do not run kops update or your pipelines until the run has ended.
 
@@ -289,6 +182,7 @@ Replace the control plane? [yes/{{(rollback/)?}}later]`)
 	r.term.WantScreen(`muster: the run stays as it is
 
 This is not urgent: no node depends on the muster process.
+Continue when you are ready.
 The migration has replaced 3 workers so far.
 Do not run kops update or your pipelines until the run has ended.
 

@@ -1,9 +1,11 @@
 package migratecmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -69,8 +71,8 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 	return cmd
 }
 
-// askAndRollBack shows a rollback, and runs it if the operator types the cluster's name.
-func (o *reconcileOptions) askAndRollBack(ctx context.Context, s console.Streams, r openRun) error {
+// askAndRollBack shows a rollback, and runs it if the operator types the cluster's name. Otherwise it returns the error of declined.
+func (o *reconcileOptions) askAndRollBack(ctx context.Context, s console.Streams, r openRun, declined func() error) error {
 	d, err := o.preview(ctx, s, r)
 	if err != nil {
 		return err
@@ -79,22 +81,33 @@ func (o *reconcileOptions) askAndRollBack(ctx context.Context, s console.Streams
 		d.print(s.Out, s.Width())
 		return d.refusal()
 	}
-	d.printRollbackProposal(s.Out, s.Width())
+	o.printRollbackProposal(besideQuestion(s), s.Width(), d)
 	// Other problems do not keep the question from being asked: a cluster that needs a rollback may well fail its checks.
 	if len(d.Missing) > 0 {
 		why, _ := d.verdict()
 		return console.Usagef("%s", why)
 	}
 	if agreed, err := askForName(ctx, s, o.Name, "roll back"); !agreed {
-		return err
+		return cmp.Or(err, declined())
 	}
 	result, err := o.runLive(ctx, s, r, r.ConsentTo(d.Preview))
 	return o.finish(ctx, s, r, result, err)
 }
 
 // printRollbackProposal prints the steps first, so that the totals and the problems are on the screen with the question.
-func (d dryRun) printRollbackProposal(w io.Writer, width int) {
-	d.printSteps(w, width)
+func (o *reconcileOptions) printRollbackProposal(w io.Writer, width int, d dryRun) {
+	if d.verbose {
+		d.printSteps(w, width)
+	} else {
+		for _, s := range d.Steps {
+			fmt.Fprintln(w, strings.Join(append([]string{fmt.Sprintf("%3d  %s", s.Number, s.Title)}, s.Advice...), "\n       "))
+		}
+		details := o.commands().Rollback()
+		if d.cfg.To > 0 {
+			details = details.Add("--to %s", d.cfg.To)
+		}
+		fmt.Fprintf(w, "To see every command and resource: %s\n", details.Add("--dry-run"))
+	}
 	fmt.Fprintf(w, "\nThe rollback returns %s to %s.\nIt has %s.\n", d.Cluster, reconcile.DescribeTarget(d.cfg.To), d.describeTotals())
 	d.printRollbackCaveats(w)
 	d.printReadiness(w)

@@ -75,6 +75,8 @@ type BegunDetail struct {
 	Identity Identity `json:"identity,omitzero"`
 	// Flags are those of the command line that a resume uses again.
 	Flags []Flag `json:"flags,omitempty"`
+	// RecordsStates means that the process journals the states that make a stop urgent. Earlier releases do not.
+	RecordsStates bool `json:"recordsStates,omitempty"`
 }
 
 // Identity distinguishes a cluster from another of the same name.
@@ -175,6 +177,8 @@ type NoteDetail struct {
 // holding, paused, aborted or interrupted.
 type EndedDetail struct {
 	Why string `json:"why,omitempty"`
+	// Cause is the kind of Why in a run that has stopped. Earlier releases did not record it.
+	Cause string `json:"cause,omitempty"`
 	// Availability is what was measured since the last outcome.
 	Availability []probe.Availability `json:"availability,omitempty"`
 }

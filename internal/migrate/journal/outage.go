@@ -98,7 +98,15 @@ func (o *Outage) Observe(successors []Successor, at time.Time) {
 }
 
 // IsOverdue reports whether the API should be back by a time. Until then it is better to wait than to roll back.
-func (o Outage) IsOverdue(now time.Time) bool { return now.After(o.Expected) && !o.isWaiting(now) }
+func (o Outage) IsOverdue(now time.Time) bool { return now.After(o.Deadline(now)) }
+
+// Deadline returns when the outage becomes overdue, as far as that is known now.
+func (o Outage) Deadline(now time.Time) time.Time {
+	if limit := o.Since.Add(maxWait); o.isWaiting(now) && limit.After(o.Expected) {
+		return limit
+	}
+	return o.Expected
+}
 
 func (o Outage) isWaiting(now time.Time) bool {
 	return now.Sub(o.Since) < maxWait && slices.ContainsFunc(o.Successors, func(s Successor) bool { return s.Awaits != "" })

@@ -40,11 +40,15 @@ func (m *model) rows(width, height int, now time.Time) []row {
 		return nil
 	}
 	started := "started " + formatSeconds(now.Sub(m.began)) + " ago"
+	left := m.describeTimeLeft(now)
+	if m.interrupted {
+		left = "Muster is cleaning up after the interrupt."
+	}
 	top := slices.Concat(
 		[]row{{{strings.Repeat("─", max(width, 0)), faint}}},
 		packSpans(width, span{m.problem.Cluster, bold}, span{text: describeModes(m.problem, m.pass.Direction)}, span{text: started}),
 		m.stageRows(width),
-		paragraph(width, " ", plain, m.describeTimeLeft(now)),
+		paragraph(width, " ", plain, left),
 		[]row{nil})
 	middle := slices.Concat(m.actionRows(width), m.waitRows(width, now))
 	bottom := slices.Concat([]row{nil}, m.probeRows(width, now), m.keyRows(width))
@@ -130,7 +134,7 @@ func describeReplacements(all []reconcile.Action, width int) string {
 	return text
 }
 
-// probeRows says whether the API has answered the probes of this process, and names the paths on which it has not.
+// probeRows says whether the API has answered the probes of this run, and names the paths on which it has not.
 func (m *model) probeRows(width int, now time.Time) []row {
 	sent, failed, longest := sumProbeResults(m.paths)
 	switch {
@@ -146,11 +150,12 @@ func (m *model) probeRows(width int, now time.Time) []row {
 		}
 	}
 	color, when := red, "Probes of the API are failing."
-	if ago := now.Sub(m.lastFailed); ago >= recentFailure {
+	if ago := now.Sub(m.lastFailed); m.lastFailed.IsZero() {
+		color, when = yellow, "Probes of the API failed earlier in this run."
+	} else if ago >= recentFailure {
 		color, when = yellow, "A probe of the API last failed "+formatRoughly(ago)+" ago."
 	}
-	return paragraph(width, " ! ", color, fmt.Sprintf("%s %s of %s have failed (%s), and the longest gap was %s.",
-		when, humanize.Thousands(failed), humanize.Thousands(sent), strings.Join(paths, ", "), report.FormatGap(longest)))
+	return paragraph(width, " ! ", color, fmt.Sprintf("%s The longest gap was %s (%s).", when, report.FormatGap(longest), strings.Join(paths, ", ")))
 }
 
 // keyRows renders the keys that are available and the result of the last one, or else the question that a key has raised.

@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -56,7 +57,8 @@ type Config struct {
 // View shows one run. It implements [reconcile.Progress] and is safe for concurrent use.
 type View struct {
 	cfg         Config
-	interactive bool // on a terminal; otherwise plain lines
+	interactive bool                 // on a terminal; otherwise plain lines
+	earlier     []probe.Availability // what earlier processes of the run have measured
 
 	mu        sync.Mutex // guards the fields below
 	screen    Screen
@@ -74,6 +76,13 @@ var (
 func New(cfg Config) *View {
 	v := &View{cfg: cfg, model: model{problem: cfg.Plan.Problem, operatorApplies: cfg.OperatorApplies, keys: cfg.Keys}}
 	v.screen.Out, v.screen.color, v.interactive = cfg.Out, wantsColor(), CanRedraw(cfg.Out)
+	for _, e := range cfg.Journal {
+		var measured struct{ Availability []probe.Availability }
+		if e.Decode(&measured) == nil {
+			v.earlier = append(v.earlier, measured.Availability...)
+		}
+	}
+	v.model.paths = v.earlier
 	return v
 }
 
@@ -227,6 +236,12 @@ func (v *View) Waiting(what, how string) {
 	}
 }
 
+// Interrupted acknowledges an interrupt at once, since the cleanup that follows can take minutes.
+func (v *View) Interrupted() {
+	v.updateModelAndRedraw(func(m *model) { m.interrupted, m.keys, m.unconfirmed = true, nil, nil })
+	v.printStyled(yellow, "Interrupted: cleaning up, for at most %s. Do not kill this process.", humanize.Duration(reconcile.RollCleanupTimeout))
+}
+
 // Note prints an indented message as a permanent line.
 func (v *View) Note(text string) {
 	color := plain
@@ -260,6 +275,7 @@ const plainInterval = time.Minute
 
 // Measured shows the API availability that probes have measured. In non-interactive mode it prints totals periodically.
 func (v *View) Measured(all []probe.Availability) {
+	all = slices.Concat(v.earlier, all)
 	v.updateModelAndRedraw(func(m *model) { m.setAPIAvailability(all, time.Now()) })
 	if v.interactive {
 		return
@@ -271,8 +287,8 @@ func (v *View) Measured(all []probe.Availability) {
 	}
 	v.mu.Unlock()
 	if due {
-		sent, failed, longest := sumProbeResults(all)
-		v.printLine("            %s, %s failed, longest gap %s", humanize.Count(sent, "probe"), humanize.Thousands(failed), report.FormatGap(longest))
+		sent, _, longest := sumProbeResults(all)
+		v.printLine("            %s, longest gap %s", humanize.Count(sent, "probe"), report.FormatGap(longest))
 	}
 }
 

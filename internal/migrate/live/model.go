@@ -38,8 +38,9 @@ type model struct {
 	paths      []probe.Availability
 	lastFailed time.Time // when a probe last failed
 
-	keys      []Key
-	keyResult string // result of the last key
+	interrupted bool
+	keys        []Key
+	keyResult   string // result of the last key
 	// unconfirmed is the key that waits for its confirmation; nil if none does.
 	unconfirmed *Key
 }

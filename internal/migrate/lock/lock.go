@@ -85,7 +85,7 @@ type Lock struct {
 // a holder that lives renews it within that time.
 const WatchTime = LeaseDuration/3 + 10*time.Second
 
-// watchInterval is how often a lock that is watched is read.
+// watchInterval is how often a lock that is watched is read, and how soon a failed renewal is repeated.
 const watchInterval = 5 * time.Second
 
 // Abandoned reports whether the lock has expired without being released, by the given time: [Acquire] watches it first.
@@ -258,7 +258,7 @@ func (l *Lock) awaitExpiry(ctx context.Context) error {
 }
 
 func (l *Lock) keepRenewing(ctx context.Context) error {
-	tick := time.NewTicker(LeaseDuration / 3)
+	tick := time.NewTimer(LeaseDuration / 3)
 	defer tick.Stop()
 	for {
 		select {
@@ -269,10 +269,13 @@ func (l *Lock) keepRenewing(ctx context.Context) error {
 		err := l.renew(ctx)
 		switch {
 		case err == nil || ctx.Err() != nil:
+			tick.Reset(time.Until(l.state.Expires) - 2*LeaseDuration/3)
 		case errors.Is(err, store.ErrConflict):
 			return fmt.Errorf("renew lock %s: %w: %w", l.key, ErrLost, err)
 		case !time.Now().Before(l.state.Expires):
 			return fmt.Errorf("renew lock %s: %w: this machine was suspended, or the state store did not respond before the lock expired: %w", l.key, ErrLost, err)
+		default: // at the usual interval, two short losses of the network would cost the lock
+			tick.Reset(watchInterval)
 		}
 	}
 }

@@ -60,10 +60,11 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 	output := &outputLog{progress: d.Progress}
 	var out journal.OutcomeDetail
 	var failed *journal.GateResult
-	if undone := d.perform(ctx, s, a, output); undone != nil {
+	undone := d.perform(d.recorder(s, a.ID).attach(ctx), s, a, output)
+	if undone != nil {
 		out.Error = undone.Error()
 	} else {
-		failed, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
+		failed, err = d.checkAction(ctx, s, a)
 	}
 	failure := cmp.Or(out.Error, describeFailedCheck(failed))
 	turn := Result{} // set while the run waits for the operator
@@ -73,7 +74,7 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 			missing = cmp.Or(failed.Reason, failure)
 		}
 		if turn, err = resultOf(d.awaitManualAction(ctx, s, a, missing)); turn.Ended == "" && err == nil {
-			failed, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
+			failed, err = d.checkAction(ctx, s, a)
 			failure = describeFailedCheck(failed)
 		}
 	}
@@ -100,7 +101,7 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 	case turn.Ended != "" && ctx.Err() == nil:
 		return stop(turn)
 	case failure != "":
-		return stopf("%s", withEvidence(a, failure, out))
+		return stopf(causeOf(undone), "%s", withEvidence(a, failure, out))
 	}
 	return context.Cause(ctx)
 }

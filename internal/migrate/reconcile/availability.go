@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 const (
@@ -95,16 +96,16 @@ func (d *driver) measureBaseline(ctx context.Context) error {
 		best, ok := probe.BestPath(before, v.Name())
 		switch outage := d.describeOutage(v.Name()); {
 		case w.failure(v.Name()) != nil:
-			return stopf("cannot probe the API from %s: %v", v.Name(), w.failure(v.Name()))
+			return stopf(runstate.CauseCheck, "cannot probe the API from %s: %v", v.Name(), w.failure(v.Name()))
 		case outage != "":
-			return stopf("cannot reach the API from %s: %s", v.Name(), outage)
+			return stopf(runstate.CauseCheck, "cannot reach the API from %s: %s", v.Name(), outage)
 		case !ok || best.Sent < baselineProbes:
-			return stopf("only %s came from %s in %s, and a baseline needs %d", humanize.Count(best.Sent, "API probe"), v.Name(), humanize.Duration(baselineTimeout), baselineProbes)
+			return stopf(runstate.CauseCheck, "only %s came from %s in %s, and a baseline needs %d", humanize.Count(best.Sent, "API probe"), v.Name(), humanize.Duration(baselineTimeout), baselineProbes)
 		case best.Failed == best.Sent:
-			return stopf("cannot reach the API from %s: %s", v.Name(), best.LastErr)
+			return stopf(runstate.CauseCheck, "cannot reach the API from %s: %s", v.Name(), best.LastErr)
 		}
 	}
-	return nil
+	return d.recordReachability(next)
 }
 
 // baselineComplete reports whether every probe source has sent enough probes and reaches the API, or one has failed.

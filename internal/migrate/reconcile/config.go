@@ -130,8 +130,8 @@ type Result struct {
 	Changed []string `json:"changed,omitempty"`
 	// State describes the state in which a stopped run leaves the cluster, one fact per line.
 	State []string `json:"clusterState,omitempty"`
-	// Stop says how an unfinished run has left the cluster. It is also set with an error.
-	Stop runstate.Stop `json:"-"`
+	// Stop is set if the run is unfinished and does not wait for approval, also with an error.
+	Stop runstate.Stop `json:"stop,omitzero"`
 	// CanRollBack reports whether a migration that is unfinished can be rolled back.
 	CanRollBack bool `json:"canRollBack,omitempty"`
 	// Outage is set if the API was down when the run ended.

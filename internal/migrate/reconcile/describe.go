@@ -3,6 +3,7 @@ package reconcile
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
@@ -28,8 +29,8 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 	if temporary := lists.Strings(plan.IDs(d.pos.Temporary)); len(temporary) > 0 {
 		lines = append(lines, "temporary changes not removed yet: "+strings.Join(temporary, ", "))
 	}
-	if risk := d.describeStop().Risk; risk != "" {
-		lines = append(lines, risk)
+	if stop := d.describeStop(); stop.Urgent {
+		lines = append(lines, stop.Cluster.String())
 	}
 	return lines
 }
@@ -41,7 +42,7 @@ func (d *driver) describeStop() runstate.Stop {
 	if d.journal == nil {
 		return runstate.Stop{}
 	}
-	return runstate.Record{Plan: d.Plan, Entries: d.journal.Entries()}.Stop()
+	return runstate.Record{Plan: d.Plan, Entries: d.journal.Entries(), Control: d.control}.Stop(d.pos.Outage, time.Now())
 }
 
 // explainLostLock adds to the loss of the lock what this process may have written without it.

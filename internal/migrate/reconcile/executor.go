@@ -51,12 +51,6 @@ type StepPreparer interface {
 	PrepareStep(ctx context.Context, s plan.Planned, logf func(line string)) error
 }
 
-// RollbackChecker is an executor that knows of obstacles to a rollback that the planner does not model.
-type RollbackChecker interface {
-	// CheckRollback returns a [*RefusedError] if restoring the launch templates would break the cluster. It changes nothing.
-	CheckRollback(ctx context.Context) error
-}
-
 // ApprovalAdviser is an executor that has advice for the operator who approves a step. A rollback asks for no approval: the
 // advice on its steps is part of its dry run, and is given when it starts.
 type ApprovalAdviser interface {

@@ -9,14 +9,25 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
-// gatesOf returns the checks to run after an action: its own, then API availability, then the operator's custom ones.
-func (d *driver) gatesOf(s plan.Planned, a Action) []Gate {
-	if d.isWithoutAPI() {
-		return slices.DeleteFunc(slices.Clone(a.Gates), func(g Gate) bool { return g.NeedsAPI })
+// checkAction runs the checks after an action: its own, then API availability, then the operator's custom ones. It returns the result of the
+// first that does not pass. Only an action's own checks say whether it has done its work.
+func (d *driver) checkAction(ctx context.Context, s plan.Planned, a Action) (failed *journal.GateResult, err error) {
+	own := slices.DeleteFunc(slices.Clone(a.Gates), func(g Gate) bool { return g.NeedsAPI && d.isWithoutAPI() })
+	if failed, err = d.checkGates(ctx, s, a, own); err != nil || ctx.Err() != nil {
+		return nil, err
 	}
-	return slices.Concat(a.Gates, d.availabilityGates(s), d.Gates)
+	if a.Manual {
+		err = d.recorder(s, a.ID).record(runstate.ManualStep, failed != nil)
+	} else if s.ID.ChangesTemplates() != "" {
+		err = d.recorder(s, a.ID).record(runstate.UpdateIncomplete, failed != nil)
+	}
+	if failed != nil || err != nil || d.isWithoutAPI() {
+		return failed, err
+	}
+	return d.checkGates(ctx, s, a, append(d.availabilityGates(s), d.Gates...))
 }
 
 // checkGates checks gates in order until one does not pass, and journals each

@@ -25,6 +25,8 @@ type Supervisor interface {
 	APIDown(describe func() []journal.Successor) error
 	// APIUp records that it works.
 	APIUp() error
+	// Recording returns a context for [RecordState], in the roll's own goroutine.
+	Recording(context.Context) context.Context
 	// IsTerminating reports whether the termination of an instance has begun, and has not failed.
 	IsTerminating(id string) bool
 }

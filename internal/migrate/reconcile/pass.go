@@ -16,7 +16,7 @@ import (
 // choosePass resumes or plans the run's migration, abort or rollback, as to says. after is a rollback's target step.
 func (d *driver) choosePass(ctx context.Context, to journal.Direction, after int) (journal.BegunDetail, error) {
 	b := journal.BegunDetail{
-		Plan: d.Plan.ID, MusterVersion: d.BinaryVersion, Unmeasured: d.Unmeasured, Identity: d.Identity, Flags: d.Flags,
+		Plan: d.Plan.ID, MusterVersion: d.BinaryVersion, Unmeasured: d.Unmeasured, Identity: d.Identity, Flags: d.Flags, RecordsStates: true,
 		Pass: d.pos.Pass.Number, Direction: d.pos.Pass.Direction, After: d.pos.Pass.After, Steps: d.pos.Pass.Steps,
 	}
 	if b.Direction == journal.Forward {
@@ -129,12 +129,6 @@ func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, err
 	}
 	if err != nil {
 		return nil, &RefusedError{Why: err.Error(), Next: "see whether and how the run can be rolled back: " + d.Shell.Muster("reconcile status").String()}
-	}
-	restores := slices.ContainsFunc(way.Steps, func(s plan.Planned) bool { return s.ID.Restores() != "" })
-	if e, ok := d.Executor.(RollbackChecker); ok && restores {
-		if err := e.CheckRollback(ctx); err != nil {
-			return nil, err
-		}
 	}
 	steps := d.Plan.WithUnexpose(way.Steps, d.pos.Reached, to)
 	if unassignsFloatingIPs(d.Plan.Problem, to) {

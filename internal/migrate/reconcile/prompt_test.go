@@ -108,7 +108,7 @@ func TestStopDescribesClusterState(t *testing.T) {
 		plan.StepExpose: {"0 of 13 steps done; step 1 is unfinished", "no node replaced so far"},
 		plan.StepUpdateWorkers: {
 			"5 of 13 steps done; step 6 is unfinished", "no node replaced so far",
-			"temporary changes not removed yet: keep-dns-controller, add-policy", runstate.RiskUpdate,
+			"temporary changes not removed yet: keep-dns-controller, add-policy", runstate.UpdateIncomplete.String(),
 		},
 		plan.StepRollControlPlane: {
 			"11 of 13 steps done; step 12 is unfinished", "4 workers replaced so far", "unfinished replacements: cp-1 (may still be cordoned)", runstate.RiskControlPlane,

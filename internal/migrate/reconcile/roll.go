@@ -35,9 +35,9 @@ func ReplacementAction(r roll.Replacement, canary bool) Action {
 	return Action{ID: "replace/" + r.ID, What: "replace " + r.ID + " of " + r.Group, Group: r.Group, Node: r.ID, Canary: canary, Replaces: 1}
 }
 
-// rollCleanupTimeout bounds the cleanup of a roll. An instance can be attached again only when its load balancers have
+// RollCleanupTimeout bounds the cleanup of a roll. An instance can be attached again only when its load balancers have
 // deregistered it, which takes five minutes by default.
-const rollCleanupTimeout = 12 * time.Minute
+const RollCleanupTimeout = 12 * time.Minute
 
 // supervisor is the [Supervisor] of a run.
 type supervisor struct {
@@ -102,7 +102,7 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 		e.Result, err = runstate.EndedPaused, errRollPaused
 	default:
 		if stopped.Ended == "" {
-			stopped = stop{Ended: runstate.EndedStopped, Why: err.Error()}
+			stopped = stopf(causeOf(err), "%v", err)
 		}
 		if e.Result, out.Error = runstate.EndedStopped, stopped.Why; ctx.Err() != nil {
 			e.Result, out.Error = runstate.EndedInterrupted, "interrupted"
@@ -110,7 +110,7 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 			sup.terminating = nil // a termination may be what has failed
 		}
 		d.Progress.Outcome(a, out.Error)
-		out.Evidence = d.cleanUp(roller.CleanUp, rollCleanupTimeout)
+		out.Evidence = d.cleanUp(roller.CleanUp, RollCleanupTimeout)
 		out.Cleanup = sup.cleanup
 		stopped.Why = redact.Text(appendEvidence(out.Error, out.Evidence))
 		err = stopped
@@ -142,6 +142,10 @@ func (s *supervisor) Controls(ctx context.Context) (roll.Controls, error) {
 }
 
 func (s *supervisor) CheckLock(ctx context.Context) error { return s.d.checkLock(ctx) }
+
+func (s *supervisor) Recording(ctx context.Context) context.Context {
+	return s.d.recorder(s.step, s.action).attach(ctx)
+}
 
 func (s *supervisor) Log(line string) { s.output.log(line) }
 
@@ -204,11 +208,11 @@ func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll
 
 // checkGates returns a [stop] if one of an action's gates does not pass.
 func (s *supervisor) checkGates(ctx context.Context, a Action) error {
-	switch failed, err := s.d.checkGates(ctx, s.step, a, s.d.gatesOf(s.step, a)); {
+	switch failed, err := s.d.checkAction(ctx, s.step, a); {
 	case err != nil:
 		return err
 	case failed != nil:
-		return stopf("%s", describeFailedCheck(failed))
+		return stopf(runstate.CauseCheck, "%s", describeFailedCheck(failed))
 	}
 	s.checked = true
 	return context.Cause(ctx)

@@ -9,12 +9,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/redact"
 	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
@@ -66,7 +66,9 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	result, err := d.run(ctx)
 	stopRenewing()
 	renewal.Wait()
-	result.Stop = d.describeStop()
+	if result.Prompt == nil {
+		result.Stop = d.describeStop()
+	}
 	if cause := context.Cause(alive); cause != nil {
 		err = d.explainLostLock(cause)
 	} else {
@@ -97,7 +99,8 @@ type driver struct {
 
 	journal     *journal.Journal
 	pos         runstate.Position
-	snapshot    Snapshot // as last observed
+	snapshot    Snapshot         // as last observed
+	control     runstate.Control // as last read
 	meter       probe.Meter
 	probes      *measurement
 	hasBaseline bool
@@ -239,9 +242,12 @@ func (d *driver) endRun(ctx context.Context, r Result, err error) (Result, error
 		return r, context.Cause(d.alive)
 	}
 	if err != nil && ctx.Err() == nil {
-		r.Ended, r.Why = runstate.EndedStopped, redact.Text(err.Error())
+		r = Result(stopf(causeOf(err), "%v", err))
 	}
 	if next, ok := d.nextStep(); ok {
+		if !errors.Is(err, store.ErrTransient) {
+			err = joinErrors(err, d.recordReachability(next))
+		}
 		r.Step = fmt.Sprintf("%d of %d, %s", next.Number, d.lastStepNumber(), next.Title)
 		r.StepNumber, r.StepID = next.Number, next.ID
 		r.CanRollBack = d.pos.Pass.Direction == journal.Forward && runstate.CanRollBack(d.Plan, d.pos.Reached)
@@ -250,12 +256,12 @@ func (d *driver) endRun(ctx context.Context, r Result, err error) (Result, error
 		}
 	}
 	r.Reached, r.Outage = d.pos.Reached, d.pos.Outage
-	e := journal.EndedDetail{Why: r.Why, Availability: d.meter.Take()}
+	e := journal.EndedDetail{Why: r.Why, Cause: string(r.Stop.Cause), Availability: d.meter.Take()}
 	if len(r.Changed) > 0 {
 		e.Why += ": " + strings.Join(r.Changed, "; ")
 	}
 	if ctx.Err() != nil {
-		r.Ended, err, e.Why = runstate.EndedInterrupted, ctx.Err(), "interrupted"
+		r.Ended, err, e.Why, e.Cause = runstate.EndedInterrupted, ctx.Err(), "interrupted", ""
 	}
 	// The store may be what failed; nothing depends on this entry.
 	return r, joinErrors(err, d.appendEntry(journal.Entry{Kind: journal.Ended, Result: r.Ended}, e))

@@ -2,7 +2,6 @@ package reconcile
 
 import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -20,5 +19,5 @@ func (d *driver) checkSpecChangesKept() error {
 		return nil
 	}
 	why := "the spec was reverted, perhaps by kops replace; " + d.Shell.Muster("reconcile spec-changes").String() + " prints the changes that it needs"
-	return stop{Ended: runstate.EndedStopped, Why: why, Changed: lost}
+	return stopChanged(why, lost)
 }

@@ -74,7 +74,7 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 			announced = true
 		}
 		if rounds[a.ID]++; rounds[a.ID] > maxRounds {
-			return stopf("action %q had no lasting effect after %d attempts; something may be reverting it", a.What, maxRounds)
+			return stopf(runstate.CauseError, "action %q had no lasting effect after %d attempts; something may be reverting it", a.What, maxRounds)
 		}
 		switch err := d.runUnlessPaused(ctx, s, a); {
 		case errors.Is(err, errRollPaused), errors.Is(err, errWaited):
@@ -122,7 +122,7 @@ func (d *driver) checkUnchanged() error {
 		return err
 	}
 	if changed := d.Plan.Problem.ChangedByOthers(d.pos.Pass.Steps[d.pos.Pass.Done:], d.pos.Facts, d.snapshot.Facts); len(changed) > 0 {
-		return stop{Ended: runstate.EndedStopped, Why: "something else changed the cluster during the step", Changed: changed}
+		return stopChanged("something else changed the cluster during the step", changed)
 	}
 	return nil
 }
@@ -184,7 +184,7 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 		return err
 	}
 	if changed := plan.ChangedBetweenSteps(d.pos.Facts, d.snapshot.Facts); len(changed) > 0 {
-		return stop{Ended: runstate.EndedStopped, Why: "something else changed the cluster after the previous step", Changed: changed}
+		return stopChanged("something else changed the cluster after the previous step", changed)
 	}
 	gates, err := d.preconditionGates(s)
 	if err != nil {
@@ -197,12 +197,12 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	case err != nil:
 		return err
 	case failed != nil:
-		return stopf("%s", describeFailedCheck(failed))
+		return stopf(runstate.CauseCheck, "%s", describeFailedCheck(failed))
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	}
 	if e, ok := d.Executor.(StepPreparer); ok {
-		if err := retry.Call(ctx, func() error { return e.PrepareStep(ctx, s, d.Progress.Output) }); err != nil {
+		if err := retry.Call(ctx, func() error { return e.PrepareStep(d.recorder(s, "").attach(ctx), s, d.Progress.Output) }); err != nil {
 			return stopUnknown(ctx, err)
 		}
 	}

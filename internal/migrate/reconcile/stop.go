@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
@@ -21,8 +22,26 @@ func (s stop) Error() string { return s.Ended + ": " + s.Why }
 const abortRequested = "abort asked for"
 
 // stopf returns the error that ends a run as stopped, with a formatted reason from which secrets are removed.
-func stopf(format string, args ...any) error {
-	return stop{Ended: runstate.EndedStopped, Why: redact.Text(fmt.Sprintf(format, args...))}
+func stopf(cause runstate.Cause, format string, args ...any) stop {
+	return stop{Ended: runstate.EndedStopped, Why: redact.Text(fmt.Sprintf(format, args...)), Stop: runstate.Stop{Cause: cause}}
+}
+
+// stopChanged stops a run because some facts differ from what it expects.
+func stopChanged(why string, facts []string) error {
+	s := stopf(runstate.CauseChanged, "%s", why)
+	s.Changed = facts
+	return s
+}
+
+// causeOf returns the cause of the stop after an action or a read has failed. Without an error, it is a check that has not passed.
+func causeOf(err error) runstate.Cause {
+	switch {
+	case err == nil:
+		return runstate.CauseCheck
+	case retry.IsDenied(err):
+		return runstate.CauseDenied
+	}
+	return runstate.CauseError
 }
 
 // stopUnknown stops a run that cannot observe the cluster, since an unknown state does not count as a pass.
@@ -30,7 +49,7 @@ func stopUnknown(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return stopf("%v", err)
+	return stopf(causeOf(err), "%v", err)
 }
 
 // resultOf converts a [stop] into a Result, and returns any other error unchanged.

@@ -184,8 +184,9 @@ func allGatesPassNow(ctx context.Context, gates []Gate) bool {
 }
 
 // readControl reads the operators' requests.
-func (d *driver) readControl(ctx context.Context) (runstate.Control, error) {
-	return read(ctx, 0, func(ctx context.Context) (runstate.Control, error) {
+func (d *driver) readControl(ctx context.Context) (_ runstate.Control, err error) {
+	d.control, err = read(ctx, 0, func(ctx context.Context) (runstate.Control, error) {
 		return runstate.ReadControl(ctx, d.Store, d.cluster, d.id)
 	})
+	return d.control, err
 }

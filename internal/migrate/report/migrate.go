@@ -302,8 +302,8 @@ func (b *builder) addCheckResult(e journal.Entry, d journal.GateDetail) error {
 
 // addNote adds a journal note to the report: an instance's termination to its action, any other as an operator command.
 func (b *builder) addNote(e journal.Entry, d journal.NoteDetail) error {
-	if e.Result == runstate.ResultAPIDown || e.Result == runstate.ResultAPIUp {
-		return nil // see [journal.RunState.Outage]
+	if e.Result == runstate.ResultAPIDown || e.Result == runstate.ResultAPIUp || e.Result == runstate.ResultClusterState {
+		return nil // see [journal.RunState.Outage] and [runstate.Stop]
 	}
 	if d.Instance != "" && e.Action != "" {
 		a, _, err := b.updateAction(e)

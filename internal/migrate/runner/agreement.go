@@ -37,8 +37,10 @@ type SpecEdit struct {
 	Fields []specchange.Field `json:"fields"`
 }
 
+const agreementName = "agreed.json"
+
 func agreementKey(file plan.File) string {
-	return runstate.Key(file.Problem.Cluster, runstate.RunID(file), "agreed.json")
+	return runstate.Key(file.Problem.Cluster, runstate.RunID(file), agreementName)
 }
 
 // ReadAgreement returns that of a plan's run; zero if it has none.

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -68,7 +69,10 @@ func (r *Runner) admit(ctx context.Context, c Consent) error {
 	case now.Position != c.Position || now.Position != r.request.History.Position:
 		return &ChangedError{"another process has started or continued a run of this cluster meanwhile"}
 	}
-	if c.Cost != nil {
+	if c.Cost != nil { // the question may have been open for days
+		if err := cmp.Or(r.checkEtcdVersion(ctx), r.checkHealthCheckType(ctx)); err != nil {
+			return err
+		}
 		p, err := r.Preview(ctx, false)
 		if err != nil {
 			return err

@@ -13,13 +13,12 @@ import (
 func TestEachExecutorHasTheEnginesOptionalInterfacesOrAReason(t *testing.T) {
 	for iface, whyNotManual := range map[reflect.Type]string{
 		reflect.TypeFor[reconcile.ApprovalAdviser]():  "",
-		reflect.TypeFor[reconcile.RollbackChecker]():  "",
 		reflect.TypeFor[reconcile.CommandLister]():    "",
 		reflect.TypeFor[reconcile.ChangeLister]():     "Terraform's own plan lists the changes",
 		reflect.TypeFor[reconcile.PartialApplier]():   "a rollback relies on what is observed, since Muster does not see an apply",
 		reflect.TypeFor[reconcile.PreflightChecker](): "it needs no binary",
 		reflect.TypeFor[reconcile.Recoverer]():        "it replaces no node",
-		reflect.TypeFor[reconcile.StepPreparer]():     "Config.Prepare precedes the printed commands",
+		reflect.TypeFor[reconcile.StepPreparer]():     "",
 		reflect.TypeFor[reconcile.Validator]():        "kops rolling-update validates the cluster",
 		reflect.TypeFor[reconcile.Verifier]():         "a step that is not seen to be done has its action again",
 	} {

@@ -119,19 +119,36 @@ func (q Request) canStartWithoutAPI(api preflight.API) bool {
 	return q.isResume() && q.History.Status.Begun && !q.History.Plan.Problem.Downtime(next.ID).IsZero()
 }
 
+// stepsLeft returns the steps that a run has yet to do, or to undo.
+func (q Request) stepsLeft() []plan.Planned {
+	switch at := q.History.Status; {
+	case q.isResume():
+		return at.Pass.Steps[at.Pass.Done:]
+	case q.Direction == journal.Forward:
+		return q.History.Plan.Steps[at.Reached:]
+	}
+	return q.StepsToUndo()
+}
+
 // minutesLeft estimates how long a run takes from here. Undoing steps takes about as long as they did.
 func (q Request) minutesLeft() (minutes int) {
-	var steps []plan.Planned
-	switch reached := q.History.Status.Reached; {
-	case q.isResume():
-		steps = q.History.Status.Pass.Steps[q.History.Status.Pass.Done:]
-	case q.Direction == journal.Forward:
-		steps = q.History.Plan.Steps[reached:]
-	case q.Direction == journal.Back:
-		steps = q.History.Plan.Steps[min(q.To, reached):reached]
-	}
-	for _, s := range steps {
+	for _, s := range q.stepsLeft() {
 		minutes += s.Cost.Minutes
 	}
 	return minutes
+}
+
+// StepsToUndo returns the steps of the plan that a rollback undoes; none for another direction.
+func (q Request) StepsToUndo() []plan.Planned {
+	if q.Direction != journal.Back {
+		return nil
+	}
+	reached := q.History.Status.Reached
+	return q.History.Plan.Steps[min(q.To, reached):reached]
+}
+
+// isFirstStep reports whether the run has steps, and has begun none of them.
+func (q Request) isFirstStep() bool {
+	at := q.History.Status
+	return len(q.History.Plan.Steps) > 0 && at.Over == "" && at.Reached == 0 && !at.Begun
 }

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -19,6 +20,8 @@ type Preview struct {
 	Upgrade audit.Upgrade
 	// Kops is nil unless kOps has accepted the spec in this process.
 	Kops *preview.Summary
+	// Denied is what the run needs and the kubeconfig does not allow, such as "evict pods".
+	Denied []string
 }
 
 // Preview returns what the run would do now, and changes nothing. With shadow it also evaluates each check once.
@@ -29,16 +32,10 @@ func (r *Runner) Preview(ctx context.Context, shadow bool) (Preview, error) {
 	if err != nil {
 		return Preview{}, err
 	}
-	p := Preview{Preview: steps, Upgrade: r.upgrade}
+	p := Preview{Preview: steps, Upgrade: r.upgrade, Denied: r.denied}
 	if r.verdict != nil {
 		p.Kops = r.verdict.KopsPreview
 	}
-	p.Missing = append(p.Missing, r.missing...)
-	if r.unpreviewed != nil {
-		p.Missing = append(p.Missing, r.unpreviewed.Error())
-	}
-	if p.Refused == "" && len(r.upgrade.Blockers) > 0 {
-		p.Refused = r.describeBlockers()
-	}
+	p.Missing, p.Refused = append(p.Missing, r.missing...), cmp.Or(p.Refused, r.refused)
 	return p, nil
 }

@@ -30,6 +30,8 @@ type Request struct {
 	Shell shell.Target
 	// DryRun means that the plan is only previewed. What a run would need is then listed, and is no error.
 	DryRun bool
+	// ListsRefusal makes a dry run list why the run would be refused, too.
+	ListsRefusal bool
 
 	// These are as in [reconcile.Config].
 	Direction            journal.Direction

@@ -38,6 +38,10 @@ type Position struct {
 	// SuccessorInDoubt is true from the start of a rollback that follows an unfinished termination of a control-plane node, until it
 	// has replaced one. A successor without etcd passes the load balancer's health check at times, and then fails its share of requests.
 	SuccessorInDoubt bool
+	// States are those that the cluster is in, except [APIDown] and [Stable].
+	States map[ClusterState]Origin
+	// RecordsStates is that of the last start; see [journal.BegunDetail].
+	RecordsStates bool
 	// Completed are the IDs of the completed steps of all passes.
 	Completed []plan.StepID
 	// Reached is the last step of the plan that was begun and not undone; 0 if none.
@@ -51,7 +55,7 @@ type Position struct {
 // Replay computes a run's progress (current step, unfinished actions) from its plan and journal. It is pure, and the
 // only function that decides what comes next. An error means that the journal does not belong to the plan.
 func Replay(f plan.File, entries []journal.Entry) (Position, error) {
-	p := Position{Facts: f.Observed}
+	p := Position{Facts: f.Observed, States: map[ClusterState]Origin{}}
 	for _, e := range entries {
 		if err := p.Apply(f, e); err != nil {
 			return p, err
@@ -62,6 +66,9 @@ func Replay(f plan.File, entries []journal.Entry) (Position, error) {
 
 // Apply updates the run's progress with one journal entry. It fails if the entry does not fit the plan f.
 func (p *Position) Apply(f plan.File, e journal.Entry) error {
+	if err := p.trackStates(f, e); err != nil {
+		return err
+	}
 	p.Ended, p.Why = "", ""
 	wholeStep := e.Action == ""
 	switch {
@@ -174,6 +181,7 @@ func (p *Position) applyBegun(f plan.File, e journal.Entry) error {
 	if err := e.Decode(&d); err != nil {
 		return err
 	}
+	p.RecordsStates = d.RecordsStates
 	switch {
 	case d.Plan != f.ID:
 		return fmt.Errorf("entry %d belongs to plan %.12s, not to plan %.12s", e.Seq, d.Plan, f.ID)
@@ -255,6 +263,7 @@ func (p *Position) finishStep(e journal.Entry) error {
 	p.Begun, p.Open, p.Terminating = false, nil, nil
 	p.Completed = append(p.Completed, s.ID)
 	p.Pass.Done++
+	p.endStatesOfStep(e.Step)
 	p.Temporary = slices.DeleteFunc(slices.Clone(p.Temporary), func(b plan.Planned) bool { return b.IsEndedBy(s.ID) })
 	p.updateReached()
 	return nil

@@ -36,8 +36,8 @@ type Briefing struct {
 // Briefing returns the prompt as whole sentences that fit one screen.
 func (p ApprovalPrompt) Briefing(c Commands) Briefing {
 	b := Briefing{Done: fmt.Sprintf("Muster has replaced %s.", p.Replaced), Meanwhile: p.restrictions}
-	if n := len(p.Verified); n > 0 {
-		b.Done += fmt.Sprintf(" Run muster status to see the %s that passed.", humanize.Count(n, "check"))
+	if len(p.Verified) > 0 {
+		b.Done += " All checks have passed; muster status lists them."
 	}
 	takes := "It takes about " + humanize.Minutes(max(p.Minutes, 1))
 	if p.Downtime.IsZero() {
@@ -45,7 +45,7 @@ func (p ApprovalPrompt) Briefing(c Commands) Briefing {
 	}
 	b.Next = []string{fmt.Sprintf("Next is step %d (%s): %s.", p.Step, p.ID, p.Title), takes + "."}
 	if p.Why != "" {
-		b.Next = append(b.Next, "The reason: "+p.Why+".")
+		b.Next = append(b.Next, humanize.Capitalize(p.Why)+".")
 	}
 	b.Next = append(b.Next, p.rollbackCost)
 	for _, line := range p.checklist(c) {

@@ -17,6 +17,8 @@ const (
 	ResultDone = "done"
 	// ResultTerminating is the result of the note that precedes the termination of an instance.
 	ResultTerminating = "terminating"
+	// ResultClusterState is the result of a [StateNote].
+	ResultClusterState = "cluster-state"
 )
 
 // The results of the notes that begin or describe an outage, and that end it.

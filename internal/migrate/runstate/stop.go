@@ -1,94 +1,125 @@
 package runstate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// Stop says how an unfinished run has left the cluster. It follows from the plan and the journal alone, since the cluster may be
-// unobservable.
+// A Stop says why no process works on an unfinished run, how it has left the cluster, and what to do. Every view shows this value. It
+// follows from the run's record alone, since the cluster may be unobservable. The zero value is no stop.
 type Stop struct {
-	// Risk says why the cluster must not stay as it is; empty if it may.
-	Risk string
-	// Sentences say whether the stop is urgent, what state the nodes are in, and what not to do meanwhile.
-	Sentences []string
+	Cause   Cause        `json:"cause"`
+	Cluster ClusterState `json:"cluster"`
+	// Urgent follows from Cluster.
+	Urgent bool `json:"urgent"`
+	// First is the first thing to do.
+	First string `json:"first"`
+	// Details say what state the nodes are in, and what not to do meanwhile.
+	Details []string `json:"details"`
+	// Overdue means that the API should be back by now, and that a rollback can bring it back.
+	Overdue bool `json:"-"`
 }
 
-// IsUrgent reports whether the operator has to continue or roll back at once.
-func (s Stop) IsUrgent() bool { return s.Risk != "" }
+// Cause is the kind of event that has ended a run's last process.
+type Cause string
 
-func (s Stop) String() string { return strings.Join(s.Sentences, "\n") }
-
-// The risks that make a stop urgent.
+// The causes.
 const (
-	RiskAPIDown      = "the API was down when Muster last checked, although pods on workers keep running"
-	RiskUpdate       = "the update may be incomplete, so new nodes may be unable to join"
-	RiskControlPlane = "a control-plane node may be down, and one more failure can take the API down"
+	CauseCheck       Cause = "check"       // a check has not passed
+	CauseChanged     Cause = "changed"     // something else has changed the cluster
+	CauseDenied      Cause = "denied"      // credentials lack a permission, or have expired
+	CauseError       Cause = "error"       // anything else has failed
+	CauseInterrupted Cause = "interrupted" // by a signal
+	CausePaused      Cause = "paused"
+	CauseWaiting     Cause = "waiting" // for the operator
+	CauseUnknown     Cause = "unknown" // the process was killed, or has lost the lock or the state store
 )
 
-// Stop describes the cluster as the run leaves it if it goes no further. It is zero if the run has not begun, or is over.
-func (r Record) Stop() Stop {
+// firstByCause has the first thing to do if the cluster is stable.
+var firstByCause = map[Cause]string{
+	CauseCheck:       "Find out why the check has not passed, fix that, and continue.",
+	CauseChanged:     "Undo that change and continue, or abort the run and make a new plan.",
+	CauseDenied:      "Get credentials that allow the denied request, and continue.",
+	CauseError:       "Fix the cause, and continue.",
+	CauseInterrupted: "Continue when you are ready.",
+	CausePaused:      "End the pause when you are ready.",
+	CauseWaiting:     "Continue when you are ready.",
+	CauseUnknown:     "Make sure that no other process has taken over the run, and continue.",
+}
+
+// String returns the stop as lines of whole sentences.
+func (s Stop) String() string {
+	if s.Cause == "" {
+		return ""
+	}
+	urgency := "This is not urgent: "
+	if s.Urgent {
+		urgency = "THIS IS URGENT: "
+	}
+	return strings.Join(append([]string{urgency + s.Cluster.String() + ".", s.First}, s.Details...), "\n")
+}
+
+// Stop describes the run as it is if it goes no further. It is zero if the run has not begun, or is over. outage is the journal's, unless
+// the caller has observed the cloud since.
+func (r Record) Stop(outage *journal.Outage, now time.Time) Stop {
 	at, err := Replay(r.Plan, r.Entries)
 	if err != nil || at.Pass.Number == 0 || at.FinalResult() != "" {
 		return Stop{}
 	}
-	s := Stop{Risk: r.risk(at)}
-	s.Sentences = slices.Concat([]string{r.describeUrgency(at, s.Risk)}, r.describeNodes(at), restrictions(r.Plan.Problem))
+	if at.Outage != nil && outage == nil && r.Plan.Problem.LaunchesSuccessorFirst() { // the API is back, and so is its only node
+		delete(at.States, ControlPlaneDegraded)
+	}
+	at.Outage = outage
+	s := Stop{Cause: r.cause(), Cluster: at.worstState(), Details: append(r.describeNodes(at), restrictions(r.Plan.Problem)...)}
+	canRollBack := at.Pass.Direction == journal.Forward && CanRollBack(r.Plan, at.Reached)
+	s.Urgent, s.Overdue = s.Cluster.IsUrgent(), s.Cluster == APIDown && canRollBack && outage.IsOverdue(now)
+	goOn := "continue"
+	if canRollBack {
+		goOn = "continue or roll back"
+	}
+	switch {
+	case s.Cluster == Stable:
+		s.First = firstByCause[s.Cause]
+	case s.Cluster == ManualStep:
+		s.First = "Perform that step, and continue. If you have begun it, finish it now."
+	case s.Cluster == EtcdDataLost:
+		s.First = "Take a snapshot of each etcd volume, and stop everything that writes to the cluster. Then see: muster explain MU717"
+	case s.Cluster == APIUnreachable:
+		s.First = "Check from another network whether the API answers. Then " + goOn + "."
+	case s.Overdue:
+		s.First = "Roll back now, because the API should be back already."
+	case s.Cluster == APIDown && canRollBack:
+		s.First = fmt.Sprintf("Continue now. If the API is still down at %s, roll back.", clockTime(outage.Deadline(now).Add(time.Minute-1)))
+	case s.Cause == CauseInterrupted, s.Cause == CauseUnknown, s.Cause == CauseWaiting:
+		s.First = humanize.Capitalize(goOn) + " now."
+	case s.Cause == CausePaused:
+		s.First = "End the pause, and " + goOn + " now."
+	default:
+		s.First = "Fix the cause, and " + goOn + " now."
+	}
 	return s
 }
 
-func (r Record) risk(at Position) string {
-	step := at.StepInProgress()
-	last := r.lastEntry(func(e journal.Entry) bool { return e.Action != "" && e.Kind != journal.Note })
-	switch {
-	case at.Outage != nil:
-		return RiskAPIDown
-	case at.SuccessorInDoubt:
-		return RiskControlPlane
-	case r.inheritsIncompleteUpdate(at):
-		return RiskUpdate
-	case len(at.Open) == 0, last.Result == EndedWaiting:
-	case last.Result == EndedPaused: // a roll pauses only between replacements
-	case step.ChangesTemplates() != "":
-		return RiskUpdate
-	case step.Replaces() == cluster.RoleControlPlane && (!r.Plan.Problem.LaunchesSuccessorFirst() || at.LastTerminated.Terminated != ""):
-		return RiskControlPlane
+func (r Record) cause() Cause {
+	var end journal.EndedDetail
+	switch last := r.Entries[len(r.Entries)-1]; {
+	case last.Kind == journal.Ended && last.Result == EndedStopped && last.Decode(&end) == nil:
+		return cmp.Or(Cause(end.Cause), CauseError)
+	case r.Control.Paused != nil:
+		return CausePaused
+	case last.Result == EndedInterrupted:
+		return CauseInterrupted
+	case last.Kind == journal.Ended, last.Result == EndedWaiting:
+		return CauseWaiting
 	}
-	return ""
-}
-
-// inheritsIncompleteUpdate reports whether a rollback has yet to restore the launch templates after an update that did not finish.
-func (r Record) inheritsIncompleteUpdate(at Position) bool {
-	restores := func(s plan.Planned) bool { return s.ID.Restores() != "" }
-	if at.Pass.Direction != journal.Back || !slices.ContainsFunc(at.Pass.Steps[at.Pass.Done:], restores) {
-		return false
-	}
-	begun := slices.IndexFunc(r.Entries, func(e journal.Entry) bool {
-		var b journal.BegunDetail
-		return e.Kind == journal.Begun && e.Decode(&b) == nil && b.Pass == at.Pass.Number
-	})
-	return Record{Plan: r.Plan, Entries: r.Entries[:begun]}.Stop().Risk == RiskUpdate
-}
-
-func (r Record) describeUrgency(at Position, risk string) string {
-	awaitsOperator := len(at.Open) > 0 && r.lastEntry(func(e journal.Entry) bool { return e.Kind == journal.Outcome }).Result == EndedWaiting
-	switch {
-	case risk == "" && awaitsOperator:
-		return "This is not urgent until you begin the manual step. Once you have, finish it."
-	case risk == "":
-		return "This is not urgent: no node depends on the muster process."
-	case risk == RiskAPIDown: // whether to wait or to roll back depends on the successor
-		return "THIS IS URGENT: " + risk + "."
-	case at.Pass.Direction == journal.Forward && CanRollBack(r.Plan, at.Reached):
-		return "THIS IS URGENT: " + risk + ". Continue or roll back now."
-	}
-	return "THIS IS URGENT: " + risk + ". Continue now."
+	return CauseUnknown
 }
 
 // describeNodes says how many nodes were replaced, and what has become of those whose replacement is unfinished.

@@ -58,7 +58,7 @@ func Start(t testing.TB) *Server {
 // New returns a server that does not listen.
 func New() *Server {
 	s := &Server{nodes: map[string]*corev1.Node{}, pods: map[string]*corev1.Pod{}, restarts: map[string]int{}}
-	s.objects = map[string]map[string]any{"/api/v1/namespaces/kube-system": {}}
+	s.objects = map[string]map[string]any{"/api/v1/namespaces/kube-system": {"metadata": map[string]any{"uid": "original"}}}
 	s.Mux, s.Admit = s.routes(), func(*corev1.Pod) error { return nil }
 	return s
 }

@@ -33,7 +33,7 @@ func (k Keeper) recordKey() string {
 
 // readRecord reads from the state store which API addresses an older Muster published in gossip.
 func (k Keeper) readRecord(ctx context.Context) (h temporaryRecord, err error) {
-	err = k.env.ReadJSON(ctx, k.recordKey(), &h)
+	err = k.env.ReadJSON(ctx, step.Record{Key: k.recordKey()}, &h)
 	return h, err
 }
 
@@ -77,5 +77,5 @@ func (k Keeper) overwriteRecord(ctx context.Context, logf func(string)) error {
 	default:
 		logf("dns-controller is not deployed, so the record remains until the last node that uses gossip is replaced")
 	}
-	return k.env.WriteJSON(ctx, k.recordKey(), temporaryRecord{})
+	return k.env.WriteJSON(ctx, step.Record{Key: k.recordKey()}, temporaryRecord{})
 }

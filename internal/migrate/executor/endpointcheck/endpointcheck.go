@@ -92,7 +92,7 @@ func (c Checker) recordKey() string {
 // workers.
 func (c Checker) IsVerified(ctx context.Context, w step.Snapshot) (bool, error) {
 	var p probeRecord
-	if err := c.env.ReadJSON(ctx, c.recordKey(), &p); err != nil {
+	if err := c.env.ReadJSON(ctx, step.Record{Key: c.recordKey()}, &p); err != nil {
 		return false, err
 	}
 	addrs, err := c.Addresses(ctx, w)
@@ -101,7 +101,7 @@ func (c Checker) IsVerified(ctx context.Context, w step.Snapshot) (bool, error) 
 
 // Forget makes the endpoints unverified.
 func (c Checker) Forget(ctx context.Context) error {
-	return c.env.WriteJSON(ctx, c.recordKey(), probeRecord{})
+	return c.env.WriteJSON(ctx, step.Record{Key: c.recordKey()}, probeRecord{})
 }
 
 // verifyEndpoints returns the action that checks from workers that they reach the ports at every address of the load
@@ -167,7 +167,7 @@ func (c Checker) ProbeFromEachGroup(ctx context.Context, addrs []netip.Addr, por
 		logf(fmt.Sprintf("%s of %s reached %s at %s", node, g.Name, step.DescribePorts(ports), lists.Join(addrs, netip.Addr.String)))
 		p.From = append(p.From, node)
 	}
-	return c.env.WriteJSON(ctx, c.recordKey(), p)
+	return c.env.WriteJSON(ctx, step.Record{Key: c.recordKey()}, p)
 }
 
 // fromFirstWorkerWithRoom calls probe with a group's workers until one admits the pods, and returns that one's name.

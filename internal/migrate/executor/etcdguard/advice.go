@@ -5,7 +5,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // DescribeBackups says how old the backups of etcd are, and warns if none is usable. laterKops are the versions of kOps, besides those
@@ -22,13 +21,4 @@ func (g Guard) DescribeBackups(ctx context.Context, seen *observe.Cluster, later
 		lines = append(lines, "not checked: "+gap.String())
 	}
 	return lines
-}
-
-// CheckRollback returns a [*reconcile.RefusedError] if the nodes of a kOps version could not start etcd.
-func (g Guard) CheckRollback(ctx context.Context, kopsVersion string) error {
-	problem, err := g.RestoreProblem(ctx, kopsVersion)
-	if problem != "" {
-		return &reconcile.RefusedError{Why: "cannot roll back, and nothing was changed: " + problem}
-	}
-	return err
 }

@@ -39,7 +39,7 @@ func (f manager) reservationsKey() string {
 // readReservations returns each control-plane group's floating IP from the state store; none if the plan uses none.
 func (f manager) readReservations(ctx context.Context) (r reservations, err error) {
 	if f.env.Problem.ManagesFloatingIPs() {
-		err = f.env.ReadJSON(ctx, f.reservationsKey(), &r)
+		err = f.env.ReadJSON(ctx, step.Record{Key: f.reservationsKey()}, &r)
 	}
 	return r, err
 }
@@ -109,7 +109,7 @@ func (f manager) reserveAndAddPolicy(ctx context.Context, groups []cloud.Group, 
 			return err
 		}
 	}
-	return f.env.WriteJSON(ctx, f.reservationsKey(), all)
+	return f.env.WriteJSON(ctx, step.Record{Key: f.reservationsKey()}, all)
 }
 
 // checkBlockers repeats the planner's checks, since an earlier release may have made the plan, and dry-runs

@@ -2,7 +2,6 @@ package kopsexec
 
 import (
 	"context"
-	"errors"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
@@ -68,23 +67,4 @@ func (e *Executor) applyEtcdPin(ctx context.Context, r replace.Run) error {
 		return e.terraform.Apply(ctx, plan.Planned{ID: terraform.ControlPlaneStep(false)}, r.Log)
 	}
 	return kopsupdate.Update{Env: e.env, Kops: e.env.Kops}.Run(ctx, r.Log)
-}
-
-// checkEtcdKeptItsData fails if etcd has lost data since the run last terminated a control-plane node. A rollback goes on without
-// the API, in order to bring it back; its replacement of the control plane then checks.
-func (e *Executor) checkEtcdKeptItsData(ctx context.Context, s plan.Planned) error {
-	if e.env.Kube == nil || s.Reverts && e.env.IsAPIDown(ctx) {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*step.ObserveTimeout)
-	defer cancel()
-	var loss string
-	err := e.env.PollUntilDone(ctx, "check that etcd has kept its data", func(ctx context.Context) (_ string, err error) {
-		loss, err = e.env.EtcdLoss(ctx, e.env.ObserveOrReuse)
-		return "", err
-	})
-	if loss != "" {
-		return errors.New(loss)
-	}
-	return err
 }

@@ -54,8 +54,8 @@ func TestNothingMoreIsReplacedOnceEtcdHasLostData(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					s := newVolumeSetup(t, size)
 					s.onceTerminated(func() { tt.lose(s) })
-					if r := s.want(journal.Forward, runstate.EndedStopped, what, tt.where, "etcd.json"); r.Outage != nil {
-						t.Errorf("%+v; want no outage, for which a rollback would be advised", r.Outage)
+					if r := s.want(journal.Forward, runstate.EndedStopped, what, tt.where, "etcd.json"); r.Outage != nil || r.Stop.Cluster != runstate.EtcdDataLost {
+						t.Errorf("%+v; want the loss, and no outage, for which a rollback would be advised", r)
 					}
 					after := running(s.group(controlPlaneGroup))
 					time.Sleep(30 * time.Minute) // in which the revision catches up
@@ -65,7 +65,9 @@ func TestNothingMoreIsReplacedOnceEtcdHasLostData(t *testing.T) {
 					}
 
 					s.must(s.store.Delete(t.Context(), runstate.Key(s.name, runstate.RunID(s.plan), "etcd.json"), store.Any))
-					s.want(journal.Forward, runstate.EndedStopped, farEnough)
+					if r := s.want(journal.Forward, runstate.EndedStopped, farEnough); r.Stop.Urgent {
+						t.Errorf("the next stop is still urgent: %+v", r.Stop)
+					}
 				})
 			})
 		}

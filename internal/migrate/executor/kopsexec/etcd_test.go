@@ -176,7 +176,7 @@ func TestNoRollbackLaunchesANodeThatCannotStartEtcd(t *testing.T) {
 		}
 
 		updates := len(s.asked)
-		_, err := back(s.executor(f, nil))
+		err := s.command(f, nil).check(journal.Back)
 		if refused, ok := errors.AsType[*reconcile.RefusedError](err); !ok || !strings.Contains(refused.Why, "3.5.31, which nodes of kOps 1.35.1 cannot start") || len(s.asked) > updates {
 			t.Errorf("got %v after the updates %v", err, s.asked)
 		}

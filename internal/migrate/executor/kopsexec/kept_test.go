@@ -103,8 +103,9 @@ func TestARollbackLaunchesNoControlPlaneNodeThatItsGroupWouldTerminate(t *testin
 	for next, isRefused := range map[plan.StepID]bool{plan.StepRollControlPlane: false, plan.StepScrub: true} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := controlPlaneSetup(t, 1)
-			e := s.executor(s.migrateAndMark(next), func(c *kopsexec.Config) { c.Provider = withELBChecks{c.Provider} })
-			if err := e.CheckRollback(t.Context()); (err != nil) != isRefused || isRefused && !strings.Contains(err.Error(), "--health-check-type EC2") {
+			c := s.command(s.migrateAndMark(next), nil)
+			c.provider = withELBChecks{c.provider}
+			if err := c.check(journal.Back); (err != nil) != isRefused || isRefused && !strings.Contains(err.Error(), "--health-check-type EC2") {
 				t.Errorf("before %s: %v", next, err)
 			}
 		})

@@ -20,7 +20,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/temporarypolicy"
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -70,7 +69,6 @@ var _ interface {
 	reconcile.PartialApplier
 	reconcile.PreflightChecker
 	reconcile.Recoverer
-	reconcile.RollbackChecker
 	reconcile.StepPreparer
 	reconcile.Validator
 	reconcile.Verifier
@@ -92,9 +90,6 @@ func New(c Config) (*Executor, error) {
 	e.steps = e.assembleSteps(c.FloatingIPs)
 	return e, nil
 }
-
-// Binaries returns the kOps that migrates, and the one that rolls back. Each is nil if there is none.
-func (e *Executor) Binaries() (migrating, previous *kopsbin.Kops) { return e.env.Kops, e.env.OldKops }
 
 // ObserveCluster returns the facts that plans rest on, the running machines, and the states that the cluster may be in.
 func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, error) {

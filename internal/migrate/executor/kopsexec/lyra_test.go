@@ -95,3 +95,5 @@ func (unsupervised) IsTerminating(string) bool                                  
 func (unsupervised) Awaiting(roll.Wait)                                              {}
 func (unsupervised) ReturnedToService([]string)                                      {}
 func (unsupervised) Log(string)                                                      {}
+
+func (unsupervised) Recording(ctx context.Context) context.Context { return ctx }

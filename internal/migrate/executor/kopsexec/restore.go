@@ -1,14 +1,10 @@
 package kopsexec
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"time"
 
-	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -55,28 +51,4 @@ func (up updater) restoringUpdates(s plan.Planned) []kopsupdate.Update {
 	return lists.Map(up.env.Problem.Updates(s.ID), func(u plan.Update) kopsupdate.Update {
 		return kopsupdate.Update{Update: u, Env: up.env, Kops: up.env.OldKops, Rollback: true}
 	})
-}
-
-// CheckRollback returns an error if the nodes of the previous kOps could not start etcd, or would be terminated as unhealthy.
-func (e *Executor) CheckRollback(ctx context.Context) error {
-	if e.env.OldKops == nil {
-		return nil // a rollback that needs it does not start
-	}
-	if err := e.env.Etcd().CheckRollback(ctx, e.env.OldKops.Version); err != nil || !e.env.OnAWS() {
-		return err
-	}
-	w, err := e.env.ObserveCloud(ctx)
-	if err != nil {
-		return err
-	}
-	for _, g := range w.Cloud.Groups {
-		hasNewNode := slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool {
-			boot := cmp.Or(i.Boot, g.Template.Boot)
-			return boot == nil || boot.KopsVersion != e.env.OldKops.Version
-		})
-		if observed, next := audit.DescribeHealthCheckType(e.env.Shell, g); observed != "" && hasNewNode {
-			return &reconcile.RefusedError{Why: "cannot roll back, and nothing was changed: " + observed, Next: next}
-		}
-	}
-	return nil
 }

@@ -142,7 +142,3 @@ func TestTheRunnerMigratesAndRollsBackWithPrintedCommands(t *testing.T) {
 func TestTheRunnerMigratesAndRollsBackWithTerraform(t *testing.T) {
 	checkMigrationAndRollback(t, commandViaTerraform)
 }
-
-func TestTheRunnerPrintsNoRollbackThatCouldNotStartEtcd(t *testing.T) {
-	checkRollbackToAnOlderEtcd(t, commandViaPrintedCommands)
-}

@@ -18,7 +18,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
@@ -35,7 +34,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/shell"
-	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
 // These tests go through package runner, as every command does.
@@ -48,6 +46,7 @@ type command struct {
 	backends runner.Backends
 	progress reconcile.Progress
 	trace    *trace
+	dryRun   bool
 }
 
 // fakeOperator adds what the runner asks of AWS for other kinds of plan.
@@ -102,8 +101,17 @@ func (c *command) open(d journal.Direction) (*runner.Runner, error) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	q := runner.Request{History: h, Store: c.store, Shell: shell.Target{Name: c.name}, Direction: d, Owner: "test", Options: c.options}
+	q := runner.Request{History: h, Store: c.store, Shell: shell.Target{Name: c.name}, Direction: d, Owner: "test", Options: c.options, DryRun: c.dryRun, ListsRefusal: true}
 	return runner.Open(c.t.Context(), q, c.backends, c)
+}
+
+// check returns why the runner refuses the command; nil if it does not.
+func (c *command) check(d journal.Direction) error {
+	r, err := c.open(d)
+	if err == nil {
+		r.Close()
+	}
+	return err
 }
 
 // once runs the plan until it ends or waits. With approve, it first approves the step that the run waits at.
@@ -193,33 +201,6 @@ func TestARollbackAfterTheEndIsRefusedWithOnlyItsReason(t *testing.T) {
 	})
 }
 
-func TestTheRunnerRefusesWhatIsNotTheClusters(t *testing.T) {
-	for want, mislead := range map[string]func(*command){
-		"none of its Nodes is an instance of that cluster": func(c *command) {
-			other := kubetest.New()
-			other.PutNode(kubetest.ReadyNode("i-of-another-cluster", "us-east-1a"))
-			c.backends.API = other
-		},
-		"this cloud account has no instance group": func(c *command) {
-			c.provider = editedProvider{c.provider, func(o *cloud.Observation) { o.Groups = nil }}
-		},
-		"kOps would copy this shell's S3_": func(c *command) {
-			c.write(store.Paths(c.name).EtcdManifest("main", "control-plane-a"), []byte("spec: {containers: [{env: [{name: S3_ACCESS_KEY_ID, value: theirs}]}]}"))
-			c.backends.Getenv = func(name string) string {
-				return map[string]string{"S3_ENDPOINT": "https://s3.example.net", "S3_ACCESS_KEY_ID": "mine"}[name]
-			}
-		},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			c := commandViaKops(t)
-			mislead(c)
-			if _, err := c.open(journal.Forward); !errors.As(err, new(*runner.InputError)) || !strings.Contains(err.Error(), want) {
-				t.Errorf("got %v, want %q", err, want)
-			}
-		})
-	}
-}
-
 func TestTheRunnerStopsIfACanaryWouldLoseItsHostsEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := slowSetup(t, 2)
@@ -234,23 +215,6 @@ func TestTheRunnerStopsIfACanaryWouldLoseItsHostsEntries(t *testing.T) {
 			t.Errorf("%+v, %v\n%s", result, err, c.trace)
 		}
 	})
-}
-
-// checkRollbackToAnOlderEtcd expects that a rollback is refused if the volumes have a version of etcd that its kOps lacks.
-func checkRollbackToAnOlderEtcd(t *testing.T, newCommand func(*testing.T) *command) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCommand(t)
-		c.until(journal.Forward, plan.StepRollControlPlane)
-		c.write(store.Paths(c.name).CompletedSpec(), []byte("kind: Cluster\nspec:\n  etcdClusters:\n  - {name: main, version: 3.5.31}\n"))
-		c.options.KopsBefore = "1.35.1"
-		if _, err := c.once(journal.Back, false); !errors.As(err, new(*reconcile.RefusedError)) || !strings.Contains(err.Error(), "can have version 3.5.31") {
-			t.Errorf("got %v, want a refusal", err)
-		}
-	})
-}
-
-func TestTheRunnerRefusesARollbackThatCouldNotStartEtcd(t *testing.T) {
-	checkRollbackToAnOlderEtcd(t, commandViaKops)
 }
 
 func TestARememberedKopsThatDoesNotFitIsPassedOver(t *testing.T) {
@@ -277,13 +241,15 @@ func TestTheRunnerDoesNotBeginIfKopsCannotPreview(t *testing.T) {
 		c.find = func(version string) *kopsbin.Kops {
 			return &kopsbin.Kops{Path: "kops", Version: version, Start: func(context.Context, []string, io.Writer) error { return errors.New("exit status 1") }}
 		}
+		refusal := c.check(journal.Forward)
+		c.dryRun = true
 		r, err := c.open(journal.Forward)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer r.Close()
 		p, _ := r.Preview(t.Context(), false)
-		if _, err := r.Run(t.Context(), r.Consent(), nil, c.trace); err == nil || !strings.HasPrefix(err.Error(), "could not check ") || !slices.Contains(p.Missing, err.Error()) {
+		if err := refusal; err == nil || !strings.HasPrefix(err.Error(), "could not check ") || !slices.Contains(p.Missing, err.Error()) {
 			t.Errorf("the run: %v; the preview lacks %q", err, p.Missing)
 		}
 	})

@@ -30,7 +30,7 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 		}
 		e.shown = nil
 	}
-	if err := e.checkEtcdKeptItsData(ctx, s); err != nil {
+	if err := e.env.CheckEtcdKeptItsData(ctx, s); err != nil {
 		return err
 	}
 	if err := loadbalancer.RememberAccess(ctx, e.env, s); err != nil {

@@ -26,6 +26,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // Update is one run of kops update cluster.
@@ -203,9 +204,15 @@ func (u Update) run(ctx context.Context, args []string, mayLackDigest func(strin
 	if err != nil {
 		return nil, err
 	}
-	err = withPinnedImages(ctx, u.Env, before, logf, func() (err error) {
+	runKops := func() (err error) {
 		undigested, err = u.Kops.RunUpdate(ctx, args, mayLackDigest, logf)
 		return u.Env.StoreFailureOutput(ctx, err)
+	}
+	err = withPinnedImages(ctx, u.Env, before, logf, func() error {
+		if u.Env.ViaTerraform() { // kOps only writes files
+			return runKops()
+		}
+		return reconcile.RunUpdate(ctx, runKops)
 	})
 	deleteErr := u.deleteEqualVersions(ctx, before, logf) // an update that fails may have added versions, too
 	if err == nil {

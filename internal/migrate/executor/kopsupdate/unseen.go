@@ -17,21 +17,28 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preview"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/shown"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-func recordKey(env *step.Env) string { return runstate.Key(env.Problem.Cluster, env.Run, "shown.json") }
+func stored(env *step.Env) step.Record {
+	return env.RunRecord("shown.json", "an update stops only at changes that are known to be harmful, and not at all that you were not shown")
+}
+
+// CheckRecord fails if what [Remember] has stored cannot be read.
+func CheckRecord(ctx context.Context, env *step.Env) error {
+	_, err := readRecord(ctx, env)
+	return err
+}
 
 // Remember stores what the operator was shown before the run's first step.
 func Remember(ctx context.Context, env *step.Env, r *shown.Record) error {
-	return env.WriteJSON(ctx, recordKey(env), r)
+	return env.WriteJSON(ctx, stored(env), r)
 }
 
 // readRecord returns nil for a run that began without previews, as those of earlier releases did.
 func readRecord(ctx context.Context, env *step.Env) (r *shown.Record, err error) {
-	err = env.ReadJSON(ctx, recordKey(env), &r)
+	err = env.ReadJSON(ctx, stored(env), &r)
 	return r, err
 }
 

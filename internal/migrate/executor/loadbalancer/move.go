@@ -99,7 +99,7 @@ func PrepareMove(ctx context.Context, env *step.Env, s plan.Planned, logf func(s
 		return err
 	}
 	r.Moved = time.Now()
-	return env.WriteJSON(ctx, recordKey(env), r)
+	return env.WriteJSON(ctx, stored(env), r)
 }
 
 // AwaitMovedNames extends the steps that take a load balancer out of service. They wait until none of the operator's names leads to it.
@@ -109,6 +109,18 @@ func AwaitMovedNames(steps step.Table, env *step.Env) {
 			steps[id] = step.Step{Actions: balancer{env}.moveNames}.Then(s)
 		}
 	}
+}
+
+// MoveNames returns the same wait for a step that the operator performs; none if the step need not wait.
+func MoveNames(ctx context.Context, env *step.Env, s plan.Planned) ([]reconcile.Action, error) {
+	if !s.ID.DeletesLoadBalancer() && !s.ID.DetachesLoadBalancer() {
+		return nil, nil
+	}
+	w, err := env.ObserveCloud(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return balancer{env}.moveNames(ctx, w, s)
 }
 
 func (b balancer) moveNames(ctx context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {

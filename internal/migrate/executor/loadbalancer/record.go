@@ -8,7 +8,6 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // record is what a run stores about the load balancers, beside its journal. The runs of earlier releases have none.
@@ -19,12 +18,18 @@ type record struct {
 	Moved time.Time `json:"moved,omitzero"`
 }
 
-func recordKey(env *step.Env) string {
-	return runstate.Key(env.Problem.Cluster, env.Run, "balancer.json")
+func stored(env *step.Env) step.Record {
+	return env.RunRecord("balancer.json", "a rollback does not know which settings and rules the load balancer had before the run")
+}
+
+// CheckRecord fails if what the run has stored about the load balancers cannot be read.
+func CheckRecord(ctx context.Context, env *step.Env) error {
+	_, err := readRecord(ctx, env)
+	return err
 }
 
 func readRecord(ctx context.Context, env *step.Env) (r record, err error) {
-	err = env.ReadJSON(ctx, recordKey(env), &r)
+	err = env.ReadJSON(ctx, stored(env), &r)
 	return r, err
 }
 
@@ -51,7 +56,7 @@ func RememberAccess(ctx context.Context, env *step.Env, s plan.Planned) error {
 	if r.Before[s.ID], err = env.Infrastructure.ReadAccess(ctx, want); err != nil {
 		return err
 	}
-	return env.WriteJSON(ctx, recordKey(env), r)
+	return env.WriteJSON(ctx, stored(env), r)
 }
 
 // readBefore returns the load balancer's exposure, and what [RememberAccess] has stored for the plan's step with a trait.

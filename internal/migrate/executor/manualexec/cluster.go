@@ -14,9 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -29,16 +27,12 @@ import (
 
 // Cluster is a cluster in a cloud, and the plan that its operator applies.
 type Cluster struct {
-	Plan     plan.Plan
-	Store    store.Store
-	Spec     *cluster.Cluster
-	Provider cloud.Provider
-	// Kube is nil without the cluster's API. Then only kOps validates that a new node is Ready.
-	Kube typed.Client
-	// Controllers queries kops-controller directly where the load balancer's health checks are not enough.
-	Controllers controllerprobe.Prober
-	// OldKopsVersion returns the version of the kOps with which the operator would roll back.
-	OldKopsVersion func(context.Context) string
+	// Env has no Kube without the cluster's API. Then only kOps validates that a new node is Ready, and etcd's data is not compared.
+	*step.Env
+	Plan plan.Plan
+	Spec *cluster.Cluster
+	// OldKopsVersion is the version of the kOps with which the operator would roll back.
+	OldKopsVersion string
 	// Workspace has the directories and binaries for the printed commands. The executor adds what it observes.
 	Workspace plan.Workspace
 	// These are as in [Config].
@@ -51,8 +45,8 @@ func ForCluster(c Cluster) *Executor {
 	w := &observer{Cluster: c, controllers: &controllerprobe.Cache{Prober: c.Controllers}}
 	cfg := Config{
 		Problem: c.Plan.Problem, Steps: plan.IDs(c.Plan.Steps), Observe: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
-		Prepare: c.prepare, Advise: c.describeBackups, CheckRollback: c.checkRollback,
-		Etcd: c.etcd(), Confirmed: c.Confirmed, Within: c.Within, Every: c.Every,
+		Prepare: c.prepare, Advise: c.describeBackups, Env: c.Env,
+		Etcd: c.Etcd(), Confirmed: c.Confirmed, Within: c.Within, Every: c.Every,
 	}
 	if c.Kube != nil {
 		cfg.NodesReady, cfg.NeedUpdate = w.readinessProblem, w.needUpdate

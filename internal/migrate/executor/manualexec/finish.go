@@ -51,6 +51,9 @@ func (e *Executor) finalActions(s plan.Planned) (actions []reconcile.Action) {
 			continue
 		}
 		actions = append(actions, reconcile.Action{ID: t.id, What: t.what, Timeout: e.actionTimeout(), Do: func(ctx context.Context, logf func(string)) error {
+			if err := e.PrepareStep(ctx, s, logf); err != nil { // no later step would notice a loss of data in this one
+				return err
+			}
 			err := t.do(ctx, t.task, logf)
 			e.passed[key] = err == nil
 			return err

@@ -22,11 +22,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/retry"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
@@ -58,9 +62,10 @@ type Config struct {
 	// Etcd is asked before any commands are printed. It also has the pin that Prepare has set, which a run removes when no
 	// rollback can follow. Default: nothing is checked, and there is no pin.
 	Etcd EtcdGuard
-	// Advise and CheckRollback implement [reconcile.ApprovalAdviser] and [reconcile.RollbackChecker]. Default: nothing is checked.
-	Advise        func(ctx context.Context, s plan.Planned) []string
-	CheckRollback func(ctx context.Context) error
+	// Advise implements [reconcile.ApprovalAdviser]. Default: no advice.
+	Advise func(ctx context.Context, s plan.Planned) []string
+	// Env is for the checks that all executors share: of etcd's data, and of the DNS names of a load balancer. Default: neither is checked.
+	Env *step.Env
 	// NeedUpdate returns the instances that kops rolling-update cluster would replace. It is called after Observe, and needs
 	// NodesReady. A migration to None is not done while there are any. Default: the operator is told to check.
 	NeedUpdate func(ctx context.Context) (ids []string, _ error)
@@ -97,12 +102,12 @@ func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) []string 
 	return e.cfg.Advise(ctx, s)
 }
 
-// CheckRollback returns an error if the nodes of the previous kOps could not start etcd.
-func (e *Executor) CheckRollback(ctx context.Context) error {
-	if e.cfg.CheckRollback == nil {
+// PrepareStep fails if etcd has lost data.
+func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, _ func(string)) error {
+	if e.cfg.Env == nil {
 		return nil
 	}
-	return e.cfg.CheckRollback(ctx)
+	return e.cfg.Env.CheckEtcdKeptItsData(ctx, s)
 }
 
 // observeTimeout bounds one observation of the cluster.
@@ -126,7 +131,11 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 	if err != nil {
 		return nil, err
 	}
-	return append(actions, e.finalActions(s)...), nil
+	var names []reconcile.Action
+	if e.cfg.Env != nil && len(actions) > 0 {
+		names, err = loadbalancer.MoveNames(ctx, e.cfg.Env, s)
+	}
+	return slices.Concat(names, actions, e.finalActions(s)), err
 }
 
 // stepActions returns one action, which waits until the operator has applied the step; none if the step is done.
@@ -243,13 +252,33 @@ func (e *Executor) describeMissing(ctx context.Context, s plan.Planned) (string,
 		return "", err
 	}
 	if terraform.ChangesBoot(s.ID) && plan.AnyUnresolved(w.States) {
-		return "", e.unresolvedError()
+		return "", cmp.Or(reconcile.RecordState(ctx, runstate.UpdateIncomplete, true), e.unresolvedError())
 	}
 	left, done, err := e.remainingChanges(ctx, s, w)
-	if err != nil || done == cloud.Yes {
+	if err = cmp.Or(e.watchCluster(ctx, s, w, done), err); err != nil || done == cloud.Yes {
 		return "", err
 	}
 	return strings.Join(left, "; "), nil
+}
+
+// watchCluster records what the operator's commands have left urgent so far, and fails if etcd has lost data.
+func (e *Executor) watchCluster(ctx context.Context, s plan.Planned, w reconcile.Snapshot, done cloud.Answer) error {
+	if s.ID.ChangesTemplates() != "" {
+		_, applied, _ := e.cfg.Problem.Remaining(s.ID, w.States) // the caller has the error
+		return reconcile.RecordState(ctx, runstate.UpdateIncomplete, applied == cloud.Yes && done != cloud.Yes)
+	}
+	if s.ID.Replaces() != cluster.RoleControlPlane {
+		return nil
+	}
+	env := e.cfg.Env
+	if err := reconcile.RecordState(ctx, runstate.ControlPlaneDegraded, len(w.ControlPlane.Down) > 0); err != nil || env == nil || env.Kube == nil {
+		return err
+	}
+	loss, err := env.EtcdLoss(ctx, env.ObserveCloud)
+	if loss != "" {
+		return retry.Permanent(errors.New(loss))
+	}
+	return step.WhileAPIServerStarts(err)
 }
 
 // checkApplied is the gate after a step: it must be done in every state that the cluster

@@ -1,41 +1,62 @@
 package manualexec
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/etcdpin"
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
-	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// prepare does what Muster does itself in a run whose commands the operator types: it guards the version of etcd, and waits for the
+// prepare does what Muster does itself in a run whose commands the operator types: it guards etcd, and waits for the
 // add-ons before nodes are replaced.
 func (c Cluster) prepare(ctx context.Context, s plan.Planned, logf func(string)) error {
 	if err := c.guardEtcd(ctx, s, logf); err != nil {
 		return err
 	}
+	if s.ID.Replaces() == cluster.RoleControlPlane {
+		if err := c.markEtcd(ctx, s, logf); err != nil {
+			return err
+		}
+	}
 	if c.Kube == nil || s.ID.Replaces() == "" {
 		return nil
 	}
-	addons := rollout.Addons{Store: c.Store, Cluster: c.Spec.Name, Kube: c.Kube, Poll: cmp.Or(c.Every, 5*time.Second), Optional: s.Reverts}
-	return addons.Await(ctx, logf)
+	return c.AwaitAddons(ctx, s, logf)
 }
 
-func (c Cluster) etcd() etcdguard.Guard {
-	return etcdguard.Guard{Store: c.Store, Cluster: c.Spec.Name, Kube: c.Kube}
+// markEtcd stores which data etcd has before the operator replaces the control plane, unless some is lost already. Such a run needs no
+// access to the API, so without that it only warns.
+func (c Cluster) markEtcd(ctx context.Context, s plan.Planned, logf func(string)) error {
+	const unchecked = "not checked: whether etcd keeps its data, because "
+	if c.Kube == nil || c.IsAPIDown(ctx) {
+		logf(unchecked + "Muster cannot reach the API")
+		return nil
+	}
+	if err := c.CheckEtcdKeptItsData(ctx, s); err != nil {
+		return err
+	}
+	w, err := c.ObserveCloud(ctx)
+	if err != nil {
+		return err
+	}
+	if err = c.MarkEtcd(ctx, w); apierrors.IsForbidden(err) {
+		logf(unchecked + "the kubeconfig's user may not read the namespace kube-system")
+		return nil
+	}
+	return err
 }
 
 // guardEtcd pins the version of etcd before an update, and returns an error if a step would lose etcd's data, or lead to nodes that
 // cannot start etcd.
 func (c Cluster) guardEtcd(ctx context.Context, s plan.Planned, logf func(string)) (err error) {
-	etcd, replaces, problem := c.etcd(), s.ID.Replaces() == cluster.RoleControlPlane, ""
+	etcd, replaces, problem := c.Etcd(), s.ID.Replaces() == cluster.RoleControlPlane, ""
 	if s.ID.Updates() != "" || replaces && !s.Reverts {
 		switch applied, err := etcd.Pin(ctx, logf); {
 		case err != nil:
@@ -52,7 +73,7 @@ func (c Cluster) guardEtcd(ctx context.Context, s plan.Planned, logf func(string
 			problem, err = c.etcdDataProblem(ctx)
 		}
 	case s.ID.Restores() != "":
-		problem, err = etcd.RestoreProblem(ctx, c.OldKopsVersion(ctx))
+		problem, err = etcd.RestoreProblem(ctx, c.OldKopsVersion)
 	}
 	if problem != "" {
 		return errors.New(problem)
@@ -80,11 +101,7 @@ func (c Cluster) describeBackups(ctx context.Context, s plan.Planned) []string {
 	}
 	var laterKops []string
 	if s.Reverts {
-		laterKops = append(laterKops, c.OldKopsVersion(ctx))
+		laterKops = append(laterKops, c.OldKopsVersion)
 	}
-	return c.etcd().DescribeBackups(ctx, seen, laterKops...)
-}
-
-func (c Cluster) checkRollback(ctx context.Context) error {
-	return c.etcd().CheckRollback(ctx, c.OldKopsVersion(ctx))
+	return c.Etcd().DescribeBackups(ctx, seen, laterKops...)
 }

@@ -9,7 +9,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/retry"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // A task is something that the operator does while Muster waits.
@@ -49,6 +51,9 @@ func (e *Executor) request(ctx context.Context, t task, logf func(string)) error
 			return err
 		}
 	}
+	if err := reconcile.RecordState(ctx, runstate.ManualStep, true); err != nil {
+		return err
+	}
 	t.print(logf)
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Within)
@@ -65,7 +70,7 @@ func (e *Executor) request(ctx context.Context, t task, logf func(string)) error
 			return err
 		case err == nil && missing == "":
 			logf(fmt.Sprintf("applied after %s", formatElapsed(began)))
-			return nil
+			return reconcile.RecordState(ctx, runstate.ManualStep, false)
 		case err != nil && ctx.Err() == nil:
 			missing = "a successful observation of the cluster; the last attempt failed: " + err.Error()
 		case err != nil: // the deadline passed during an observation

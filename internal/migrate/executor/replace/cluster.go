@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -59,8 +57,8 @@ func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 		return s, c.sup.APIUp()
 	}
 	if err = cmp.Or(c.reportAPI(ctx, w, s, api), err, lossErr); err != nil {
-		if apierrors.IsForbidden(err) && c.step.ID.Replaces() == cluster.RoleControlPlane {
-			err = errors.New(err.Error()) // not permanent: a new API server denies requests until it has read the roles
+		if c.step.ID.Replaces() == cluster.RoleControlPlane {
+			err = step.WhileAPIServerStarts(err)
 		}
 		return roll.Snapshot{}, err
 	}
@@ -77,7 +75,7 @@ func (c *rollCluster) etcdLoss(ctx context.Context, w step.Snapshot, api recover
 	if c.step.ID.Replaces() != cluster.RoleControlPlane || api != recovery.Ready {
 		return "", nil
 	}
-	return c.env.EtcdLoss(ctx, func(context.Context) (step.Snapshot, error) { return w, nil })
+	return c.env.EtcdLoss(c.sup.Recording(ctx), func(context.Context) (step.Snapshot, error) { return w, nil })
 }
 
 // reportAPI tells the supervisor of a control plane's replacement whether the API works. The answers of an instance that is being

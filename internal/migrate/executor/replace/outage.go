@@ -10,8 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
@@ -51,8 +49,8 @@ func (r *Replacer) Recover(ctx context.Context, sup reconcile.Supervisor, j roll
 	back := time.Now()
 	return r.env.PollUntilDone(ctx, "return the drained nodes to service", func(ctx context.Context) (string, error) {
 		err := r.uncordonAll(ctx)
-		if apierrors.IsForbidden(err) && time.Since(back) < retry.Patience { // a new API server denies requests until it has read the roles
-			return err.Error(), nil
+		if time.Since(back) < retry.Patience {
+			err = step.WhileAPIServerStarts(err)
 		}
 		return "", err
 	})

@@ -23,6 +23,7 @@ type roller struct {
 	*roll.Roll
 	replacer *Replacer
 	env      *step.Env
+	sup      reconcile.Supervisor
 	run      Run
 }
 
@@ -51,7 +52,7 @@ func (r *Replacer) newRoller(s plan.Planned, sup reconcile.Supervisor, j roll.Jo
 		}
 	}
 	c.JoinTimeout += kops.On(r.env.Problem.Cloud).HealthCheckDelay
-	return &roller{Roll: roll.New(c), replacer: r, env: r.env, run: run}
+	return &roller{Roll: roll.New(c), replacer: r, env: r.env, sup: sup, run: run}
 }
 
 // Run repairs what an interrupted process left (group sizes), checks what new nodes need, and replaces the outdated ones.
@@ -69,7 +70,7 @@ func (r *roller) Run(ctx context.Context) error {
 		if x.Prepare == nil {
 			continue
 		}
-		if err := retry.Call(ctx, func() error { return x.Prepare(ctx, r.run) }); err != nil {
+		if err := retry.Call(ctx, func() error { return x.Prepare(r.sup.Recording(ctx), r.run) }); err != nil {
 			return err
 		}
 	}

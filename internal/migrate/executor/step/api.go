@@ -2,6 +2,7 @@ package step
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -46,4 +47,13 @@ func (e *Env) IsAPIDown(ctx context.Context) bool {
 		case <-time.After(time.Second):
 		}
 	}
+}
+
+// WhileAPIServerStarts keeps a denial by the API server from counting as permanent. A new API server denies requests until it has read
+// the roles.
+func WhileAPIServerStarts(err error) error {
+	if apierrors.IsForbidden(err) {
+		return errors.New(err.Error())
+	}
+	return err
 }

@@ -3,8 +3,6 @@ package step
 import (
 	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 
@@ -14,34 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
-
-// ReadJSON reads what an earlier run stored; a missing key is no error.
-func (e *Env) ReadJSON(ctx context.Context, key string, into any) error {
-	o, err := e.Store.Get(ctx, key)
-	if errors.Is(err, store.ErrNotFound) {
-		return nil
-	}
-	if err == nil {
-		err = json.Unmarshal(o.Data, into)
-	}
-	if err != nil {
-		return fmt.Errorf("read %s: %w", store.Where(e.Store, key), err)
-	}
-	return nil
-}
-
-// WriteJSON stores something for a later process, in place of what was there.
-func (e *Env) WriteJSON(ctx context.Context, key string, what any) error {
-	data, err := json.Marshal(what)
-	if err != nil {
-		return err
-	}
-	_, err = store.Update(ctx, e.Store, key, func([]byte) ([]byte, error) { return data, nil })
-	if err != nil {
-		return fmt.Errorf("write %s: %w", store.Where(e.Store, key), err)
-	}
-	return nil
-}
 
 // ManifestEdit changes the manifest of an instance group. It is idempotent.
 type ManifestEdit func(manifest []byte, g cluster.Group) ([]byte, error)

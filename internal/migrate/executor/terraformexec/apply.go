@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
@@ -50,7 +51,7 @@ func (a *Applier) apply(ctx context.Context, s plan.Planned, log func(string)) e
 		return err
 	}
 	log(binary.Command("apply").String() + "   (the saved plan)")
-	return a.env.StoreFailureOutput(ctx, saved.Apply(ctx, log))
+	return reconcile.RunUpdate(ctx, func() error { return a.env.StoreFailureOutput(ctx, saved.Apply(ctx, log)) })
 }
 
 // generator returns the kOps that generates the files of a step, and its arguments. If that kOps is nil, missing is the error to report.

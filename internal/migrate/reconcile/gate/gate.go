@@ -4,15 +4,20 @@
 package gate
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -51,12 +56,35 @@ func Exec(text, dir string) (reconcile.Gate, error) {
 	if program := argv[0]; dir != "" && filepath.Base(program) != program && !filepath.IsAbs(program) {
 		argv[0] = filepath.Join(dir, program)
 	}
-	if _, err := exec.LookPath(argv[0]); err != nil {
+	if err := checkProgram(argv[0]); err != nil {
 		return reconcile.Gate{}, fmt.Errorf("check %s: %w", name, err)
 	}
 	return reconcile.Gate{Name: name, Within: defaultWithin, Every: defaultEvery, Check: func(ctx context.Context) (journal.Verdict, string) {
 		return runCommand(ctx, argv, dir)
 	}}, nil
+}
+
+// checkProgram refuses a program that is missing, or a script that an editor has saved in a form that the kernel cannot start.
+func checkProgram(name string) error {
+	path, err := exec.LookPath(name)
+	if err != nil || runtime.GOOS == "windows" {
+		return err
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil // a program can be executable without being readable
+	}
+	defer file.Close()
+	first, _ := bufio.NewReader(io.LimitReader(file, 256)).ReadString('\n') // the kernel reads no more
+	switch {
+	case strings.HasPrefix(first, "\xef\xbb\xbf"), strings.HasPrefix(first, "\xff\xfe"), strings.HasPrefix(first, "\xfe\xff"):
+		return fmt.Errorf("%s begins with a byte order mark; save it as UTF-8 without one", path)
+	case strings.HasPrefix(first, "#!") && strings.Contains(first, "\r"):
+		return fmt.Errorf("%s has Windows line ends (CRLF); save it with Unix line ends (LF)", path)
+	case !strings.HasPrefix(first, "#!") && !strings.ContainsRune(first, 0) && utf8.ValidString(first) && !strings.HasPrefix(first, "MZ"):
+		return fmt.Errorf("%s does not name its interpreter; begin it with a line such as #!/bin/sh", path)
+	}
+	return nil
 }
 
 // runCommand runs an operator's check: exit code 0 passes, 1 fails, anything else is unknown. The text is why.

@@ -17,9 +17,9 @@ import (
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-// verifyCluster verifies that the state store, the cloud account and the kubeconfig are those of the named cluster, and tries their
+// verifyCloud verifies that the state store and the cloud account are those of the named cluster, and tries their
 // credentials. It sets r.provider, and r.stored.Cloud unless the run ends before it needs the cloud.
-func (r *Runner) verifyCluster(ctx context.Context) (err error) {
+func (r *Runner) verifyCloud(ctx context.Context) (err error) {
 	r.provider, err = r.backends.Cloud(ctx, r.stored.Spec, cloudTimeout)
 	if errors.Is(err, cloud.ErrUsage) || errors.Is(err, cloud.ErrDenied) {
 		return &InputError{err}
@@ -27,29 +27,35 @@ func (r *Runner) verifyCluster(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	previous := r.request.History.Last().Identity
 	switch r.stored.Cloud, err = r.observeCloud(ctx); {
 	case err == nil:
-	case !r.request.DryRun && ctx.Err() == nil && r.request.endsImmediately(): // reporting that needs no cloud
-		r.provider, r.config.Identity = unverifiedProvider{r.provider, err}, previous
+	case ctx.Err() == nil && r.ways()[OnlyReports]: // which needs no cloud
+		r.provider, r.config.Identity = unverifiedProvider{r.provider, err}, r.request.History.Last().Identity
 		return nil
 	case errors.Is(err, cloud.ErrUsage), errors.Is(err, cloud.ErrDenied), errors.Is(err, cloud.ErrNotFound):
 		return &InputError{err}
 	default:
 		return err
 	}
-	c := preflight.Cluster{
-		Name: r.request.Shell.Name, Authorities: kube.ParseCertificates(r.stored.CABundle()), Cloud: r.stored.Cloud, PreviousIdentity: previous,
-		Export: func() preflight.Export { return r.export(ctx) },
-	}
-	if err := c.VerifyCloud(r.config.Store.URL()); err != nil {
+	if err := r.preflight(ctx).VerifyCloud(r.config.Store.URL()); err != nil {
 		return &InputError{err}
 	}
-	return r.verifyAPI(ctx, c)
+	return nil
+}
+
+func (r *Runner) preflight(ctx context.Context) preflight.Cluster {
+	return preflight.Cluster{
+		Name: r.request.Shell.Name, Authorities: kube.ParseCertificates(r.stored.CABundle()), Cloud: r.stored.Cloud,
+		PreviousIdentity: r.request.History.Last().Identity, Export: func() preflight.Export { return r.export(ctx) },
+	}
 }
 
 // verifyAPI selects the context that leads to the cluster, and sets r.api and the run's identity.
-func (r *Runner) verifyAPI(ctx context.Context, c preflight.Cluster) error {
+func (r *Runner) verifyAPI(ctx context.Context) error {
+	if r.stored.Cloud == nil { // see verifyCloud
+		return nil
+	}
+	c := r.preflight(ctx)
 	given, before := r.api, ""
 	if r.request.Remembered.Context {
 		given.Context, before = "", given.Context

@@ -19,12 +19,12 @@ func TestTheAPIServerSaysWhatTheKubeconfigIsDenied(t *testing.T) {
 	r := Runner{apiWorks: true, api: kube.Config{Kubeconfig: kubeconfig, Transport: api}}
 	for request, want := range map[string][]string{"create pods/eviction": {"evict pods"}, "patch nodes": {"patch nodes"}, "delete secrets": nil} {
 		api.DenyInReviews(request)
-		if got, err := r.DeniedAccess(t.Context()); err != nil || !slices.Equal(got, want) {
+		if got, err := r.deniedAccess(t.Context()); err != nil || !slices.Equal(got, want) {
 			t.Errorf("without %s: got %q, %v; want %q", request, got, err, want)
 		}
 	}
 	api.Break(true)
-	if got, err := r.DeniedAccess(t.Context()); err == nil || len(got) > 0 {
+	if got, err := r.deniedAccess(t.Context()); err == nil || len(got) > 0 {
 		t.Errorf("an API server that does not answer: got %q, %v; want only an error", got, err)
 	}
 }

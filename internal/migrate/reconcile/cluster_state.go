@@ -1,0 +1,74 @@
+package reconcile
+
+import (
+	"context"
+
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
+)
+
+type recorderKey struct{}
+
+// A recorder journals the states of the cluster that one action or step finds.
+type recorder struct {
+	d *driver
+	runstate.Origin
+}
+
+// RecordState journals that the cluster has entered a state or has left it, which decides how urgent a stop is. ctx is that of
+// [Action.Do] or of [StepPreparer.PrepareStep], and the call is made in their goroutine. With any other context it does nothing.
+func RecordState(ctx context.Context, state runstate.ClusterState, holds bool) error {
+	if r, ok := ctx.Value(recorderKey{}).(recorder); ok {
+		return r.record(state, holds)
+	}
+	return nil
+}
+
+// RunUpdate runs an update of the cluster, which counts as incomplete until it has succeeded. ctx is as for [RecordState].
+func RunUpdate(ctx context.Context, update func() error) error {
+	if err := RecordState(ctx, runstate.UpdateIncomplete, true); err != nil {
+		return err
+	}
+	if err := update(); err != nil {
+		return err
+	}
+	return RecordState(ctx, runstate.UpdateIncomplete, false)
+}
+
+func (d *driver) recorder(s plan.Planned, action string) recorder {
+	return recorder{d, runstate.Origin{Step: journal.StepKey(s), Action: action}}
+}
+
+func (r recorder) attach(ctx context.Context) context.Context {
+	return context.WithValue(ctx, recorderKey{}, r)
+}
+
+// record journals a change of state. The success of one update does not complete another.
+func (r recorder) record(state runstate.ClusterState, holds bool) error {
+	origin, held := r.d.pos.States[state]
+	if holds == held || held && state == runstate.UpdateIncomplete && origin != r.Origin {
+		return nil
+	}
+	note := runstate.StateNote{State: state, Ended: !holds}
+	if note.What = "the state " + string(state) + " has ended"; holds {
+		note.What = "the state " + string(state) + " has begun"
+	}
+	return r.d.appendEntry(journal.Entry{Kind: journal.Note, Step: r.Step, Action: r.Action, Result: runstate.ResultClusterState}, note)
+}
+
+// recordReachability journals whether a probe source is in an outage beyond the limit. It journals nothing if the probes cannot tell, or if
+// the run knows already that the API is down.
+func (d *driver) recordReachability(s plan.Planned) error {
+	allReach := len(d.ProbeSources) > 0
+	for _, source := range d.ProbeSources {
+		if current, _ := d.meter.Outages(source.Name()); current.Length > d.MaxOutage && d.pos.Outage == nil {
+			return d.recorder(s, "").record(runstate.APIUnreachable, true)
+		}
+		allReach = allReach && d.meter.Streak(source.Name()) > 0
+	}
+	if !allReach {
+		return nil
+	}
+	return d.recorder(s, "").record(runstate.APIUnreachable, false)
+}

@@ -1,0 +1,17 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
+	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
+)
+
+// checkRecords reads what the run keeps beside its journal, so that a damaged file does not stop it halfway.
+func (r *Runner) checkRecords(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	_, err := r.env.ReadEtcdMark(ctx)
+	return cmp.Or(err, kopsupdate.CheckRecord(ctx, r.env), loadbalancer.CheckRecord(ctx, r.env))
+}

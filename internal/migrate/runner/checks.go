@@ -1,0 +1,141 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// A Way is one trait of the way into a run. Each run has one of the first four, one of the next three, and any of the rest.
+type Way string
+
+// The ways.
+const (
+	Start    Way = "start"
+	Resume   Way = "resume"
+	Rollback Way = "rollback"
+	Abort    Way = "abort"
+
+	WithKops        Way = "kOps"
+	WithTerraform   Way = "Terraform"
+	PrintedCommands Way = "printed commands"
+
+	// Recovery is a run that starts while the API is down.
+	Recovery Way = "recovery"
+	// OnlyReports is a run that ends at once, because it is paused or waits for approval.
+	OnlyReports Way = "only reports"
+	// ToGossip is a plan that returns a migrated cluster to gossip.
+	ToGossip Way = "to gossip"
+)
+
+// A Check can refuse a run before it takes the lock.
+type Check struct {
+	Name string
+	run  func(*Runner, context.Context) error
+	// Except has the ways to which the check does not apply, each with the reason. It applies to all others, and to their dry runs.
+	Except map[Way]string
+}
+
+// The reasons that several checks share.
+const (
+	changesNothing = "the command changes nothing"
+	onlyCleansUp   = "an abort only removes temporary changes, and every run must be able to end"
+	mustEnd        = "a blocker may be the run's own doing, and every run must be able to end; each update is checked before it is applied"
+	usesOldKops    = "the cluster is updated with the previous kOps"
+	usesNewKops    = "no launch template is restored"
+)
+
+var (
+	onlyAtTheStart = map[Way]string{Resume: mustEnd, Rollback: mustEnd, Abort: onlyCleansUp, ToGossip: usesOldKops}
+	onlyRollbacks  = map[Way]string{Start: usesNewKops, Resume: usesNewKops, Abort: usesNewKops, OnlyReports: changesNothing}
+)
+
+// Checks are all that [Open] makes, in order. Each keeps what it has found in the runner, for those after it. A lab has only the first two.
+var Checks = []Check{
+	{"Muster can run the plan", (*Runner).checkPlan, map[Way]string{Abort: onlyCleansUp}},
+	{"the flags fit the plan", (*Runner).checkFlags, nil},
+	{"the lifecycle overrides fit the spec", (*Runner).checkSpec, nil},
+	{"the cloud account has the cluster", (*Runner).verifyCloud, nil},
+	{"the kubeconfig leads to the cluster", (*Runner).verifyAPI, nil},
+	{"the kubeconfig's user may drain nodes", (*Runner).checkDrainAccess, map[Way]string{
+		Abort: onlyCleansUp, OnlyReports: changesNothing, PrintedCommands: "the operator drains the nodes, perhaps as another user",
+		Recovery: "the API server cannot be asked, and the run is what brings it back",
+	}},
+	{"kOps keeps the cluster's credentials", (*Runner).checkCredentials, map[Way]string{
+		Abort: onlyCleansUp, OnlyReports: changesNothing, PrintedCommands: "the operator runs kOps, perhaps in another shell",
+	}},
+	{"the named binaries work", (*Runner).findKops, map[Way]string{PrintedCommands: "they may be on the machine that runs the commands"}},
+	{"the executor accepts its options", (*Runner).chooseExecutor, nil},
+	{"kOps has no harmful regression", (*Runner).checkKopsPatch, map[Way]string{Rollback: usesOldKops, ToGossip: usesOldKops, Abort: onlyCleansUp}},
+	{"the run's records can be read", (*Runner).checkRecords, map[Way]string{
+		Abort: onlyCleansUp, OnlyReports: changesNothing, Recovery: "nothing may delay the return of the API; a step that needs a record stops",
+	}},
+	{"the previous kOps can start etcd", (*Runner).checkEtcdVersion, onlyRollbacks},
+	{"Auto Scaling keeps the restored nodes", (*Runner).checkHealthCheckType, onlyRollbacks},
+	{"the API server admits the probe pods", (*Runner).checkProbePods, map[Way]string{
+		Resume: mustEnd, Rollback: mustEnd, Abort: onlyCleansUp, ToGossip: usesOldKops, PrintedCommands: "Muster does not test the network itself",
+	}},
+	{"the audit and kOps's previews have no blocker", (*Runner).checkUpgrade, onlyAtTheStart},
+}
+
+// labChecks is how many of [Checks] need no cluster.
+const labChecks = 2
+
+// ways returns the traits of this way into the run, as far as the checks so far have found them.
+func (r *Runner) ways() map[Way]bool {
+	q, p := r.request, r.config.Plan.Problem
+	forward := q.Direction == journal.Forward && q.History.Status.Control.Abort == nil
+	return map[Way]bool{
+		Start: forward && q.isFirstStep(), Resume: forward && !q.isFirstStep(),
+		Rollback: q.Direction == journal.Back, Abort: !forward && q.Direction != journal.Back,
+		WithKops: p.Via == plan.Kops, WithTerraform: q.Terraform.Binary != "", PrintedCommands: q.OperatorApplies(p.Via),
+		Recovery: r.config.APIDown, OnlyReports: q.endsImmediately() && !q.DryRun, ToGossip: p.To == cluster.Gossip,
+	}
+}
+
+func (c Check) appliesTo(ways map[Way]bool) bool {
+	for way := range c.Except {
+		if ways[way] {
+			return false
+		}
+	}
+	return true
+}
+
+// check makes the checks that apply, until one fails.
+func (r *Runner) check(ctx context.Context) error {
+	checks := Checks
+	if r.request.Lab != nil {
+		checks = checks[:labChecks]
+	}
+	for _, c := range checks {
+		if !c.appliesTo(r.ways()) {
+			continue
+		}
+		if err := c.run(r, ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lacks returns the error of a run that lacks something. A dry run lists it instead.
+func (r *Runner) lacks(what error) error {
+	if !r.request.DryRun {
+		return &InputError{what}
+	}
+	r.missing = append(r.missing, what.Error())
+	return nil
+}
+
+// refuse returns the error of a run that would be unsafe, unless [Request.ListsRefusal] makes it a part of the preview.
+func (r *Runner) refuse(why error) error {
+	if !r.request.ListsRefusal {
+		return why
+	}
+	r.refused = cmp.Or(r.refused, why.Error())
+	return nil
+}
