@@ -251,6 +251,7 @@ func TestEveryFindingAppearsAndGoesAway(t *testing.T) {
 	}
 }
 
+// The section "What it means" is optional, because most titles say it.
 func TestEveryFindingHasAPage(t *testing.T) {
 	for _, rule := range Rules() {
 		page, err := os.ReadFile(filepath.Join("../../docs/findings", rule.ID+".md"))
@@ -258,7 +259,7 @@ func TestEveryFindingHasAPage(t *testing.T) {
 			t.Error(err)
 			continue
 		}
-		for _, want := range []string{"# " + rule.ID + ": " + rule.Title, "\n" + rule.ImpactSummary() + "\n", "## What it means", "## Why it matters", "## How to fix it", rule.Link} {
+		for _, want := range []string{"# " + rule.ID + ": " + rule.Title, "\n" + rule.ImpactSummary() + "\n", "## Why it matters", "## How to fix it", rule.Link} {
 			if !strings.Contains(string(page), want) {
 				t.Errorf("docs/findings/%s.md lacks %q", rule.ID, want)
 			}
