@@ -76,7 +76,7 @@ func (c *cluster) floatingIP(i *vpc.Instance) netip.Addr {
 	return addrs[0]
 }
 
-// pointKubeconfigAt follows docs/guides/no-load-balancer.md.
+// pointKubeconfigAt follows docs/daemons/floating-ips.md.
 func (c *cluster) pointKubeconfigAt(addr netip.Addr) {
 	path := scratch("home", ".kube", "config")
 	config, err := clientcmd.LoadFromFile(path)
