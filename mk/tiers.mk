@@ -69,7 +69,7 @@ release-suite: ## run the scenarios of a release that have not passed on this pr
 	@$(MAKE) test-e2e SCHEDULES='inCI|forRelease' SUITEFLAGS=-release
 
 bench: build $(if $(call in,test/bench),moto)
-bench: $(if $(call in,test/peers),kubernetes kops-programs bin/optimized/protokube) #> the benchmarks of docs/figures.md (root, a quiet machine)
+bench: $(if $(call in,test/peers),kubernetes kops-programs bin/optimized/protokube) #> the benchmarks of each figures.md (root, a quiet machine)
 	$(if $(filter-out test/e2e,$(or $(IN),all)),$(PROGRAMS) $(TIER) -full -v -tag bench $(filter-out ./test/e2e,$(FOLDERS)) -- -p 1 -parallel 3 -timeout 1h | $(FIGURES))
 	$(if $(RUN),,$(if $(call in,test/e2e),$(MAKE) test-e2e SCHEDULES=inBench))
 

@@ -36,7 +36,7 @@ func Pages(t testing.TB) map[string]string {
 
 var readPages = sync.OnceValues(func() (map[string]string, error) {
 	root, pages := os.DirFS(fixture.Path(".")), map[string]string{}
-	for _, pattern := range []string{"*.md", ".ci/*.md", "docs/*.md", "docs/*/*.md"} {
+	for _, pattern := range []string{"*.md", ".ci/*.md", "test/*.md", "docs/*.md", "docs/*/*.md"} {
 		names, err := fs.Glob(root, pattern)
 		if err != nil || len(names) == 0 {
 			return nil, fmt.Errorf("read the manual: %d files match %s: %v", len(names), pattern, err)
