@@ -92,14 +92,6 @@ func (s *simulation) write(ctx context.Context, key string, data []byte) error {
 	return err
 }
 
-// edit replaces text in an object of the cluster, as kops edit would.
-func (s *simulation) edit(ctx context.Context, key, from, to string) error {
-	_, err := store.Update(ctx, s.store, key, func(old []byte) ([]byte, error) {
-		return []byte(strings.Replace(string(old), from, to, 1)), nil
-	})
-	return err
-}
-
 func (s *simulation) storeSpecs(ctx context.Context) error {
 	return fs.WalkDir(specs, "atlas", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {

@@ -106,7 +106,8 @@ func TestTheDemoPlaysThroughWithoutATerminal(t *testing.T) {
 		t.Errorf("the fix names a kOps that Muster has found as missing:\n%s", out)
 	}
 	const fix = "edit instancegroup nodes --name atlas.k8s.local --set spec.maxSize=3"
-	wantInOrder(t, string(out), "is simulated", "never joins", "AccessDenied", "BLOCKERS", fix, "$ kops "+fix, "PLAN",
+	wantInOrder(t, string(out), "is simulated", "kOps's guide", "$ kops reconcile", "cannot join", "AccessDenied", "kms:GenerateRandom",
+		"BLOCKERS", fix, "$ kops "+fix, "PLAN",
 		"PodDisruptionBudget shop/web", "$ muster approve", "$ muster approve", "Done: atlas.k8s.local", "6 nodes")
 }
 

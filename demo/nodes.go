@@ -78,12 +78,11 @@ func (s *simulation) check(ctx context.Context) error {
 	return err
 }
 
-// addWorkerDuringAnUpdate does what kops reconcile cluster begins with after the DNS mode was set to None, and then launches a worker.
-// It returns that worker's ID, and why it has not joined.
+// addWorkerDuringAnUpdate runs the update with which the first kops reconcile of kOps's guide begins, and then launches a worker, as
+// the scenario guide-faults-1 does on real nodes. It returns that worker's ID, and why it has not joined.
 func (s *simulation) addWorkerDuringAnUpdate(ctx context.Context) (id, why string, err error) {
 	err = errors.Join(
-		s.edit(ctx, store.Paths(clusterName).Config(), "type: Private", "type: None"),
-		s.update(ctx, newVersion, "--instance-group-roles=control-plane"),
+		s.update(ctx, newVersion, "--instance-group-roles=control-plane,apiserver"),
 		s.aws.Resize(ctx, workerGroup, workers+1),
 	)
 	if err != nil {

@@ -42,8 +42,7 @@ The demo needs no credentials, and changes nothing on this machine.`)
 
 func (s *story) withoutMuster(ctx context.Context) error {
 	s.heading("1. Without Muster")
-	s.say("You switch gossip off in the spec, and let kOps 1.36 update the cluster.")
-	s.command("kops edit cluster --set spec.topology.dns.type=None")
+	s.say("You follow kOps's guide. Its first step is an upgrade to kOps 1.36, with the\nspec unchanged.")
 	s.command("kops reconcile cluster --yes")
 	s.say(`kOps updates the control plane first, and already removes permissions from the
 workers' IAM role. Meanwhile the autoscaler launches a worker.`)
@@ -57,7 +56,9 @@ workers' IAM role. Meanwhile the autoscaler launches a worker.`)
 	if err != nil {
 		return err
 	}
-	s.say(fmt.Sprintf("Worker %s never joins. Its old launch template needs those permissions:\n  %s", worker, why))
+	s.say(fmt.Sprintf("Worker %s cannot join. Its old launch template needs those permissions:\n  %s", worker, why))
+	s.say(`The running workers keep working. New workers can join again once kOps has
+replaced the control plane and updated their launch template.`)
 	return s.waitForEnter(ctx)
 }
 
