@@ -2,7 +2,7 @@
 // connection every time, over every path that the node has. Samples are written as lines of JSON; a [Tally] turns
 // them into the figures for gates and reports.
 //
-// It only measures; a probe is answered or it is not.
+// It only measures; a probe is answered or it is not. The statuses 401 and 403 count as answers.
 package probe
 
 import (

@@ -4,6 +4,9 @@
 //
 // The volumes cannot be read from outside. The version is derived from the spec that kOps last applied, and from the versions that the
 // running etcd-managers have.
+//
+// Two things can go unnoticed. The TLS probe of [PortForward] passes for a member that was cut off from its peers after it joined. And
+// if etcd goes back to older data while Muster is not running, new writes can raise the revision to that of the [Mark].
 package etcdguard
 
 import (
