@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	docs "github.com/muster-dev/muster/test/manual"
 )
 
 var (
@@ -21,7 +23,7 @@ func anchor(heading string) string {
 
 func TestLinksInTheManualLeadSomewhere(t *testing.T) {
 	seen := 0
-	for name, page := range manualPages(t) {
+	for name, page := range docs.Pages(t) {
 		for _, m := range link.FindAllStringSubmatch(page, -1) {
 			if strings.Contains(m[1], "://") {
 				continue
@@ -57,18 +59,19 @@ func TestLinksInTheManualLeadSomewhere(t *testing.T) {
 	}
 }
 
-// The README is read in five minutes. Words are counted as wc -w does.
+// The README is read in five minutes. The daemons have their own manual, which most operators never need.
+// Words are counted as wc -w does.
 func TestTheManualIsShort(t *testing.T) {
-	pages, words := manualPages(t), 0
+	pages, words := docs.Pages(t), 0
 	if n := len(strings.Fields(pages["README.md"])); n > 1000 {
 		t.Errorf("README.md has %d words, want at most 1,000", n)
 	}
 	for name, page := range pages {
-		if name != "README.md" {
+		if strings.HasPrefix(name, "docs/") && !strings.HasPrefix(name, "docs/daemons/") {
 			words += len(strings.Fields(page))
 		}
 	}
-	if words > 33000 {
-		t.Errorf("the other pages without the findings have %d words, want at most 33,000", words)
+	if words > 29000 {
+		t.Errorf("docs has %d words outside docs/daemons, want at most 29,000", words)
 	}
 }

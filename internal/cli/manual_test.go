@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,14 +20,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	docs "github.com/muster-dev/muster/test/manual"
 )
-
-// manualPages returns what users read to use Muster or to change it, without the pages of findings.
-func manualPages(t *testing.T) map[string]string {
-	t.Helper()
-	pages := maps.Clone(docs.Pages(t))
-	maps.DeleteFunc(pages, func(name, _ string) bool { return strings.HasPrefix(name, "docs/findings/") })
-	return pages
-}
 
 // parsed has the real command read a line; it does not run.
 func parsed(args []string) (*cobra.Command, error) {
