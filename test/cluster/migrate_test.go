@@ -120,7 +120,7 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	term.WantExit(130)
 	term = s.inTerminal("migrate")
 	term.Answer(`^Continue\?`, "rollback")
-	term.Answer(`^Roll back\?`, "yes")
+	term.Answer(`^Type the cluster's name to roll back:`, s.name)
 	term.Expect(`^Rolled back\.`)
 	term.WantExit(0)
 	s.do(0, "audit", "cluster", "--fail-on", "blocker")

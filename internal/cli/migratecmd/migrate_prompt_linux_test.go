@@ -1,7 +1,6 @@
 package migratecmd
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -43,7 +42,7 @@ func (p *proposal) addWarning(id, subject, observed string) {
 }
 
 // showPrompt prints a proposal and its question in a terminal of 80x24. It returns the words on the screen, and those that have scrolled away.
-func showPrompt(t *testing.T, p proposal) (screen, above string) {
+func showPrompt(t *testing.T, p proposal, warnings ...string) (screen, above string) {
 	t.Helper()
 	user, tty := ptytest.Open(t, ptytest.Columns)
 	var shown strings.Builder
@@ -51,6 +50,7 @@ func showPrompt(t *testing.T, p proposal) (screen, above string) {
 	reading.Go(func() { _, _ = io.Copy(&shown, user) }) // which fails when the terminal is closed
 	m, _ := parsedMigration(t)
 	m.s = console.Streams{In: strings.NewReader(""), Out: console.Messages(tty), Err: console.Messages(tty)}
+	m.warnings = warnings
 	m.printProposal(t.Context(), m.s.Out, p)
 	fmt.Fprint(tty, "Type the cluster's name to start:")
 	tty.Close()
@@ -113,8 +113,7 @@ func TestThePromptSaysWhichChecksHaveFailed(t *testing.T) {
 	file.Problem.HostsUnknown = []string{"nodes-a"}
 	file.Certificate.Risks = []string{plan.HostsRisk(file.Problem.HostsUnknown)}
 	p.seen.Nodes = map[string]cloudinit.Evidence{"nodes-a": {Source: "read cloud-init.log of node i-1: the API server returned HTTP 403"}}
-	p.accessErr = errors.New("connection reset")
-	screen, above := showPrompt(t, p)
+	screen, above := showPrompt(t, p, "it was not checked whether the kubeconfig's user may drain nodes: connection reset")
 	wantInOrder(t, above+" "+screen, "The check of nodes-a failed: read cloud-init.log of node i-1: the API server returned HTTP 403", "BEFORE YOU START",
 		"could not check whether cloud-init rewrites /etc/hosts", "It was not checked whether the kubeconfig's user may drain nodes: connection reset")
 	if strings.Contains(above+screen, "with --kubeconfig") {

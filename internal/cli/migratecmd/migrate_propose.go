@@ -45,8 +45,6 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 	if err != nil {
 		return err
 	}
-	denied := d.Denied
-	d.Denied = nil // which does not fail a dry run, since that needs only read-only credentials
 	w := m.s.Out
 	if !onlyShows && !m.yes {
 		w = besideQuestion(m.s)
@@ -68,7 +66,7 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 	case isAnother:
 		return console.Refusef("this is not the plan of run %s, since the cluster, the flags or Muster have changed; nothing was changed. To start this one: %s", console.Cell(m.onlyRun), m.startCommand(file))
 	case onlyShows:
-		m.endDryRun(file, denied, d.Upgrade.Denied)
+		m.endDryRun(file, d.Denied, d.Upgrade.Denied)
 		return nil
 	}
 	r.start = m.startCommand(file)

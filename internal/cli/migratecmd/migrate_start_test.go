@@ -1,7 +1,6 @@
 package migratecmd
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
@@ -56,16 +55,18 @@ func TestTheCommandAfterABlockerHasTheReleaseThatItsFixAsksFor(t *testing.T) {
 func TestAKubeconfigThatCannotDrainIsNotReady(t *testing.T) {
 	denied := []string{"evict pods", "patch nodes"}
 	m, said := parsedMigration(t, "--dry-run", "--kops=./new", "--kops-before=./old")
-	if err := m.endWithoutStart(plan.File{}, denied); err != nil || !strings.HasPrefix(said.String(), "Not ready: the kubeconfig's user may not evict pods or patch nodes.") {
-		t.Errorf("the dry run ends with %q, %v", said, err)
+	if m.endDryRun(plan.File{}, denied, nil); !strings.HasPrefix(said.String(), "Not ready: the kubeconfig's user may not evict pods or patch nodes.") {
+		t.Errorf("the dry run ends with %q", said)
 	}
 	said.Reset()
-	if err := m.endWithoutStart(plan.File{}, nil); err != nil || !strings.HasPrefix(said.String(), "Ready.") || !strings.Contains(said.String(), "--kops ./new --kops-before ./old") {
-		t.Errorf("with an admin's kubeconfig, the dry run ends with %q, %v", said, err)
+	if m.endDryRun(plan.File{}, nil, nil); !strings.HasPrefix(said.String(), "Ready.") || !strings.Contains(said.String(), "--kops ./new --kops-before ./old") {
+		t.Errorf("with an admin's kubeconfig, the dry run ends with %q", said)
 	}
-	m, _ = parsedMigration(t, "--yes")
-	m.flags = new(flagMemory)
-	if err := m.endWithoutStart(plan.File{}, denied); !errors.As(err, new(console.UsageError)) {
-		t.Errorf("a start ends with %v, want a usage error", err)
+}
+
+func TestABlockedDryRunAdvisesAnotherDryRun(t *testing.T) {
+	m, _ := parsedMigration(t, "--dry-run")
+	if err := m.refuse(verdict.Verdict{Blockers: make([]audit.Finding, 1)}); !strings.HasSuffix(err.Error(), "muster migrate lyra.k8s.local --dry-run") {
+		t.Error(err)
 	}
 }

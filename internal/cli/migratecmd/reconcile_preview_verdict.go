@@ -23,6 +23,9 @@ func (d dryRun) verdict() (line string, ready bool) {
 	if d.shadow {
 		line = fmt.Sprintf("Ready: no check failed (%d pass, %d not yet). %s", tally.passed, tally.notYet, line)
 	}
+	if len(d.Denied) > 0 { // a pipeline may check a migration with read-only credentials, so it stays ready
+		line = "The run needs an admin's credentials: " + describeDenied(d.Denied) + ". " + line
+	}
 	if len(d.Failing) > 0 {
 		line = "The cluster does not pass validation (see above). " + line
 	}
@@ -63,7 +66,7 @@ func (d dryRun) problems(t checkTally) (all []string) {
 		}
 	}
 	add(len(d.Missing) > 0, console.Count(len(d.Missing), "requirement is", "requirements are")+" missing")
-	add(len(d.Denied) > 0, describeDenied(d.Denied))
+	add(len(d.Denied) > 0 && d.Direction == journal.Back, describeDenied(d.Denied))
 	add(t.failed > 0, humanize.Count(t.failed, "check")+" failed")
 	add(t.unknown > 0, humanize.Count(t.unknown, "check")+" could not be evaluated")
 	add(len(d.Changed) > 0, "something else has changed the cluster")

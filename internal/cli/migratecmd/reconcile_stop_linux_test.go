@@ -100,7 +100,9 @@ var stops = map[string]struct {
 		"  inspect      muster report cluster atlas.k8s.local\n               kubectl {{.*}}get nodes -o wide\n" + goOn,
 	},
 	"a change by somebody else": {
-		plan.StepRollWorkers, func(r *terminalRun) { r.seen.Facts = []plan.Fact{{Subject: "nodes", What: "image", Value: "ami-1", Digest: "1"}} },
+		plan.StepRollWorkers, func(r *terminalRun) {
+			r.seen.Facts = []plan.Fact{{Subject: "atlas.k8s.local", What: plan.SpecFact, Value: "generation 2", Digest: "1"}}
+		},
 		anyHeadline, calm + "Undo that change and continue, or abort the run and make a new plan.\n", goOn + "\n  abort        muster reconcile abort atlas.k8s.local --yes",
 	},
 	"a worker that does not join": {

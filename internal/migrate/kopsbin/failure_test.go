@@ -7,6 +7,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/internal/migrate/retry"
 )
 
 // The lines are those of kOps 1.36.2, which test/cluster has fail in the same ways.
@@ -43,5 +45,14 @@ func TestKopsFailureIsReportedInOneLine(t *testing.T) {
 				t.Errorf("got  %v\nwant %s", err, want)
 			}
 		})
+	}
+}
+
+func TestOnlyAFailureOfTheNetworkBeforeTheFirstTaskIsRepeated(t *testing.T) {
+	const noNetwork = "dial tcp: lookup s3.amazonaws.com: no such host"
+	for failure, want := range map[RunError]bool{{Cause: noNetwork}: true, {Cause: noNetwork, Done: "94 of 110"}: false, {Cause: "AccessDenied"}: false} {
+		if got := retry.IsUnanswered(Classify(&failure)); got != want {
+			t.Errorf("%+v: got %t", failure, got)
+		}
 	}
 }

@@ -136,10 +136,29 @@ func TestProbesCountAsAnsweredOnlyIfTheyWere(t *testing.T) {
 		startAt(v, 1)
 		wantShown(t, v, "The API has not been probed yet.")
 		v.Measured([]probe.Availability{{Path: probe.ByName, Sent: 120, Failed: 3, Longest: 41}})
-		wantShown(t, v, "! Probes of the API are failing. 3 of 120 have failed (name)")
+		wantShown(t, v, "! Probes of the API are failing. The longest gap was 41 ms (name).")
 		time.Sleep(2 * time.Minute)
 		wantShown(t, v, "! A probe of the API last failed 2 min ago.")
 	})
+}
+
+func TestTheCountOfProbesGoesOnAfterAnApproval(t *testing.T) {
+	cfg := fourStages(io.Discard)
+	cfg.Journal = []journal.Entry{{Kind: journal.Ended, Detail: []byte(`{"availability": [{"sent": 1000}]}`)}}
+	v := New(cfg)
+	startAt(v, 4)
+	v.Measured([]probe.Availability{{Sent: 20}})
+	wantShown(t, v, "every probe (1,020 so far)")
+}
+
+func TestAnInterruptTakesThePlaceOfTheKeysAndTheTimeLeft(t *testing.T) {
+	var out strings.Builder
+	v := New(fourStages(&out))
+	startAt(v, 3)
+	v.Interrupted()
+	if rows := fmt.Sprint(v.model.rows(80, 24, time.Now())); !strings.Contains(out.String(), "Interrupted: cleaning up, for at most 12 min.") || strings.Contains(rows, "q interrupt") || strings.Contains(rows, "min left") {
+		t.Errorf("printed:\n%s\nshown:\n%s", &out, rows)
+	}
 }
 
 func TestTextIsShortenedBetweenWordsAndFigures(t *testing.T) {

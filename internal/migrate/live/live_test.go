@@ -64,8 +64,8 @@ step  1/2  replace the workers
             replace i-2
               draining i-2
             check unknown  i-2 joined: no answer (0 ms)
-            100 probes, 0 failed, longest gap none
-            900 probes, 3 failed, longest gap 41 ms
+            100 probes, longest gap none
+            900 probes, longest gap 41 ms
 step 2 waits for approval
   Next     step 2
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/roll"
@@ -19,10 +20,13 @@ func (d *driver) checkAction(ctx context.Context, s plan.Planned, a Action) (fai
 	if failed, err = d.checkGates(ctx, s, a, own); err != nil || ctx.Err() != nil {
 		return nil, err
 	}
-	if a.Manual {
-		err = d.recorder(s, a.ID).record(runstate.ManualStep, failed != nil)
-	} else if s.ID.ChangesTemplates() != "" {
-		err = d.recorder(s, a.ID).record(runstate.UpdateIncomplete, failed != nil)
+	switch states := d.recorder(s, a.ID); {
+	case a.Manual:
+		err = states.record(runstate.ManualStep, failed != nil)
+	case s.ID.ChangesTemplates() != "":
+		err = states.record(runstate.UpdateIncomplete, failed != nil)
+	case s.ID.Replaces() == cluster.RoleControlPlane && a.Replaces > 0 && a.Do != nil: // a roll journals its terminations instead
+		err = states.record(runstate.ControlPlaneDegraded, failed != nil)
 	}
 	if failed != nil || err != nil || d.isWithoutAPI() {
 		return failed, err

@@ -72,8 +72,7 @@ func TestAnActionThatNeedsConfirmationEndsTheRun(t *testing.T) {
 				want := Result{
 					Ended: runstate.EndedWaiting, Step: "1 of 13, add port 3988 to the NLB", StepNumber: 1, StepID: "expose", Reached: 1, CanRollBack: true,
 					Confirm: "--confirmed expose", Why: "waiting for you: add port 3988 to the NLB: nobody has said so",
-					Stop: runstate.Stop{Sentences: []string{
-						"This is not urgent until you begin the manual step. Once you have, finish it.",
+					Stop: runstate.Stop{Cause: runstate.CauseWaiting, Cluster: runstate.ManualStep, First: "Perform that step, and continue. If you have begun it, finish it now.", Details: []string{
 						"The migration has replaced no node so far.",
 						"Do not run kops update or your pipelines until the run has ended.",
 					}},

@@ -111,7 +111,7 @@ func TestStopDescribesClusterState(t *testing.T) {
 			"temporary changes not removed yet: keep-dns-controller, add-policy", runstate.UpdateIncomplete.String(),
 		},
 		plan.StepRollControlPlane: {
-			"11 of 13 steps done; step 12 is unfinished", "4 workers replaced so far", "unfinished replacements: cp-1 (may still be cordoned)", runstate.RiskControlPlane,
+			"11 of 13 steps done; step 12 is unfinished", "4 workers replaced so far", "unfinished replacements: cp-1 (may still be cordoned)", runstate.ControlPlaneDegraded.String(),
 		},
 		plan.StepScrub: {"12 of 13 steps done; step 13 is unfinished", "4 workers and 3 control-plane nodes replaced so far"},
 	} {

@@ -76,13 +76,15 @@ func (p *Position) trackStates(f plan.File, e journal.Entry) error {
 		set(ControlPlaneDegraded, true)
 	case replacesControlPlane && (isValidation(e) || e.Kind == journal.Outcome && e.Result == ResultDone):
 		set(ControlPlaneDegraded, false)
-	case p.RecordsStates, e.Action == "":
-	case e.Kind == journal.Outcome && e.Result == EndedWaiting: // this case and the rest are all that an earlier release's journal tells
-		set(ManualStep, true)
-	case e.Kind == journal.Intent && p.StepInProgress().ChangesTemplates() != "":
-		set(UpdateIncomplete, true)
-	case e.Kind == journal.Intent && replacesControlPlane && !f.Problem.LaunchesSuccessorFirst():
-		set(ControlPlaneDegraded, true)
+	case !p.RecordsStates && e.Action != "" && (e.Kind == journal.Intent || e.Kind == journal.Outcome):
+		// The journal of an earlier release tells only which action is unfinished.
+		isCutShort := !slices.Contains([]string{ResultDone, EndedWaiting, EndedPaused}, e.Result)
+		set(ManualStep, e.Result == EndedWaiting)
+		if p.StepInProgress().ChangesTemplates() != "" {
+			set(UpdateIncomplete, isCutShort)
+		} else if replacesControlPlane && !f.Problem.LaunchesSuccessorFirst() {
+			set(ControlPlaneDegraded, isCutShort)
+		}
 	}
 	return nil
 }

@@ -15,13 +15,13 @@ import (
 
 func TestExplain(t *testing.T) {
 	noHost := &smithy.OperationError{ServiceID: "EC2", OperationName: "DescribeInstances", Err: &url.Error{Op: "Post", URL: "https://ec2.moon-base-1.amazonaws.com/",
-		Err: &net.OpError{Op: "dial", Err: &net.DNSError{Name: "ec2.moon-base-1.amazonaws.com", IsNotFound: true}}}}
+		Err: &net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "ec2.moon-base-1.amazonaws.com", IsNotFound: true}}}}
 	tests := map[string]struct {
 		err, last error
 		kind      error
 		want      string
 	}{
-		"a region that does not exist": {noHost, nil, cloud.ErrUsage, "no such host ec2.moon-base-1.amazonaws.com; is the region right?"},
+		"a region that does not exist": {noHost, nil, cloud.ErrUsage, "lookup ec2.moon-base-1.amazonaws.com: no such host; is the region right?"},
 		"nobody at the address":        {&net.OpError{Op: "dial", Err: errors.New("connection refused")}, nil, cloud.ErrTransient, "connection refused"},
 		"an interruption":              {context.Canceled, nil, context.Canceled, "interrupted"},
 		"a deadline":                   {context.DeadlineExceeded, nil, cloud.ErrTransient, "no answer within the deadline"},

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
@@ -45,6 +46,26 @@ func TestTheClassicLoadBalancerStaysWhileANameLeadsToIt(t *testing.T) {
 			delete(zone, name)
 		}
 		s.wantDone(f, resolving)
+	})
+}
+
+func TestNoCommandIsPrintedThatDeletesALoadBalancerWhileANameLeadsToIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeSetup(t, withClassic, classicSpec+"  additionalSans:\n  - k8s.example.com\n")
+		c := s.command(s.planFor(plan.Options{To: cluster.None, Via: plan.Terraform}), nil)
+		s.runUntil(s.plan(cluster.None), plan.StepDropClassic)
+		zone := cnames{"k8s.example.com": s.see().Cloud.ClassicBalancers()[0].DNSName}
+		c.backends.Resolver, c.dryRun = zone, true
+		r, err := c.open(journal.Forward)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []string{"names", "by-hand"} {
+			if actions, err := r.Config().Executor.Actions(t.Context(), plan.Planned{ID: plan.StepDropClassic}); err != nil || actions[0].ID != want {
+				t.Errorf("got %+v, %v; want %s first", actions, err, want)
+			}
+			clear(zone)
+		}
 	})
 }
 

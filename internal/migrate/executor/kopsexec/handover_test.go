@@ -122,7 +122,7 @@ func (s *quorumSetup) run(d journal.Direction, fuse *killtest.Fuse) (reconcile.R
 	progress := &trace{t: s.t}
 	executor := s.executor(s.plan, func(c *kopsexec.Config) {
 		s.killable(fuse)(c)
-		c.Kube = kubetest.ClientBy(s.t, "", killableAPI{s, fuse})
+		c.Kube, c.APIDown = kubetest.ClientBy(s.t, "", killableAPI{s, fuse}), !s.apiWorks()
 		if s.beforeRetiring != nil {
 			c.Machines = hookedMachines{c.Machines, s.beforeRetiring}
 		}
@@ -281,7 +281,7 @@ func TestARollbackExcusesOnlyTheGapsOfABrokenSuccessor(t *testing.T) {
 					_, instances := s.controlPlane()
 					brokenRuns := slices.ContainsFunc(instances, func(i kopstest.FakeInstance) bool { return i.ID == broken })
 					since := time.Since(afterBaseline)
-					return since > 0 && c.fails(since%(15*time.Second) < 5*time.Second, brokenRuns)
+					return since > 0 && c.fails(since%(35*time.Second) < 30*time.Second, brokenRuns)
 				}}}
 				s.want(journal.Back, c.ended, c.text)
 			})

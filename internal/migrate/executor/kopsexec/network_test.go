@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -138,7 +137,9 @@ func migrateOnLaptops(t *testing.T, seeds, controlPlaneNodes int, withOutage boo
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLaptop(t, seed)
-				moment := func(from, to int) int { return max(firstRequests, requests*from/100+l.random.IntN(requests*(to-from)/100)) } // in percent
+				moment := func(from, to int) int {
+					return max(firstRequests, requests*from/100+l.random.IntN(requests*(to-from)/100))
+				} // in percent
 				l.cutsAt = []int{moment(0, 33), moment(33, 66), moment(66, 95)}
 				if withOutage {
 					l.outageAt = moment(0, 95)

@@ -100,7 +100,7 @@ func TestARunStopsBeforeAChangeThatWasNotShown(t *testing.T) {
 				kops.alsoLists, kops.updates = opensSSH, nil
 				older := s.group("nodes-a").Template.Older
 				r, progress := s.reconcileOnce(f, reconcile.Config{Direction: tt.direction}, nil)
-				if r.Ended != runstate.EndedStopped || len(kops.updates) > 0 || s.group("nodes-a").Template.Older != older {
+				if r.Ended != runstate.EndedStopped || r.Stop.Urgent || len(kops.updates) > 0 || s.group("nodes-a").Template.Older != older {
 					t.Fatalf("%+v after the updates %q; want a stop, and nothing deleted\n%s", r, kops.updates, progress)
 				}
 				for _, want := range []string{"tcp port 22 from 0.0.0.0/0", "--allow-change " + sshRule, "--lifecycle-overrides SecurityGroupRule="} {

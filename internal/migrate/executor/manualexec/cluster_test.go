@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 )
@@ -74,7 +75,7 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 	}
 	observeOnce := func(w *exposed) (done cloud.Answer, err error) {
 		problem := problem.FromSpec(spec, kops.Release135, plan.Options{To: cluster.Hybrid, Via: plan.Terraform})
-		r := observer{Cluster: Cluster{Store: &st, Spec: spec, Provider: w, Plan: plan.Plan{Problem: problem}}, controllers: &controllerprobe.Cache{Prober: w}}
+		r := observer{Cluster: Cluster{Env: step.NewEnv(step.Config{Store: &st, Provider: w}), Spec: spec, Plan: plan.Plan{Problem: problem}}, controllers: &controllerprobe.Cache{Prober: w}}
 		seen, err := r.observe(t.Context())
 		if err != nil {
 			return "", err

@@ -1,12 +1,12 @@
 package replace
 
 import (
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
@@ -23,12 +23,8 @@ func TestADrainRetriesRequestsThatTheAPIServerDoesNotAnswer(t *testing.T) {
 	r := New(step.NewEnv(step.Config{Kube: api.Client(t), Poll: 10 * time.Millisecond}), Options{DrainWithin: time.Minute})
 	api.Break(true)
 	tried := false
-	err := (&rollCluster{Replacer: r, sup: unwatched{}}).Drain(t.Context(), "i-1", func(line string) {
-		if strings.HasPrefix(line, "retrying the drain") {
-			tried = true
-			api.Break(false)
-		}
-	})
+	ctx := retry.WithLog(t.Context(), func(string) { tried = true; api.Break(false) })
+	err := (&rollCluster{Replacer: r, sup: unwatched{}}).Drain(ctx, "i-1", func(string) {})
 	if err != nil || !tried || len(api.Evicted()) != 1 {
 		t.Errorf("got %v, tried again: %v, evicted %v", err, tried, api.Evicted())
 	}
