@@ -100,8 +100,13 @@ var stops = map[string]struct {
 		"  inspect      muster report cluster atlas.k8s.local\n               kubectl {{.*}}get nodes -o wide\n" + goOn,
 	},
 	"a change by somebody else": {
-		plan.StepRollWorkers, func(r *terminalRun) {
-			r.seen.Facts = []plan.Fact{{Subject: "atlas.k8s.local", What: plan.SpecFact, Value: "generation 2", Digest: "1"}}
+		plan.StepRollWorkers,
+		func(r *terminalRun) {
+			spec := func(digest string) []plan.Fact {
+				return []plan.Fact{{Subject: r.m.Name, What: plan.SpecFact, Value: digest, Digest: digest}}
+			}
+			r.write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: r.file.ID, Pass: 2, Direction: journal.Forward, After: r.done, Facts: spec("1")})
+			r.seen.Facts = spec("2")
 		},
 		anyHeadline, calm + "Undo that change and continue, or abort the run and make a new plan.\n", goOn + "\n  abort        muster reconcile abort atlas.k8s.local --yes",
 	},
@@ -156,6 +161,13 @@ var stops = map[string]struct {
 		plan.StepRollWorkers, func(r *terminalRun) { r.config.ProbeSources = []probe.ProbeSource{deadAPI{}} },
 		anyHeadline, "THIS IS URGENT: the API did not answer when Muster last checked, so it may be\n  down.\n" +
 			"Check from another network whether the API answers. Then continue or roll back.\n", goOn,
+	},
+	"a failure in a run that began without the API": {
+		plan.StepProve, func(r *terminalRun) {
+			r.config.APIDown = true
+			r.do(func(context.Context) error { return store.ErrDenied })
+		},
+		anyHeadline, "THIS IS URGENT: the API did not answer{{.*\n.*}}\nCheck from another network", goOn,
 	},
 	"a loss of etcd's data": {
 		plan.StepRollControlPlane,

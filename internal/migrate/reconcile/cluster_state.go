@@ -57,18 +57,13 @@ func (r recorder) record(state runstate.ClusterState, holds bool) error {
 	return r.d.appendEntry(journal.Entry{Kind: journal.Note, Step: r.Step, Action: r.Action, Result: runstate.ResultClusterState}, note)
 }
 
-// recordReachability journals whether a probe source is in an outage beyond the limit. It journals nothing if the probes cannot tell, or if
-// the run knows already that the API is down.
+// recordReachability journals whether the API is unreachable: it was when the command started and has not answered since, or a probe source is
+// in an outage beyond the limit. An outage that the journal has already says more.
 func (d *driver) recordReachability(s plan.Planned) error {
-	allReach := len(d.ProbeSources) > 0
+	unreachable := d.APIDown && !d.apiReturned
 	for _, source := range d.ProbeSources {
-		if current, _ := d.meter.Outages(source.Name()); current.Length > d.MaxOutage && d.pos.Outage == nil {
-			return d.recorder(s, "").record(runstate.APIUnreachable, true)
-		}
-		allReach = allReach && d.meter.Streak(source.Name()) > 0
+		current, _ := d.meter.Outages(source.Name())
+		unreachable = unreachable || current.Length > d.MaxOutage
 	}
-	if !allReach {
-		return nil
-	}
-	return d.recorder(s, "").record(runstate.APIUnreachable, false)
+	return d.recorder(s, "").record(runstate.APIUnreachable, unreachable && d.pos.Outage == nil)
 }

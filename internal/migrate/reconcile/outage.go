@@ -107,6 +107,7 @@ func (s *supervisor) reportOutage(known []string) {
 func (s *supervisor) APIUp() error {
 	d := s.d
 	announced := d.outage.announced
+	d.apiReturned = true
 	if d.outage = (outageWatch{}); d.pos.Outage == nil {
 		return nil
 	}

@@ -104,6 +104,7 @@ type driver struct {
 	meter       probe.Meter
 	probes      *measurement
 	hasBaseline bool
+	apiReturned bool // an executor has seen the API work; see [Config.APIDown]
 	outage      outageWatch
 	acted       bool // this process may have changed the cluster
 	recovered   bool // see [driver.recover]

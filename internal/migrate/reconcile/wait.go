@@ -39,6 +39,11 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 		ended, why, how := d.waitReason(c, s)
 		switch {
 		case ended == "":
+			if waiting != "" { // no action has caused an outage during the wait, in which the operator may have left the VPN
+				for _, source := range d.ProbeSources {
+					d.meter.EndDowntime(source.Name())
+				}
+			}
 			return waiting != "", d.noteContinuation(c, s, waiting != "")
 		case why != waiting:
 			if err := d.announceWait(ctx, s, ended, why, how); err != nil {
