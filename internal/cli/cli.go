@@ -255,19 +255,6 @@ type commandGroup struct {
 	commands []*cobra.Command
 }
 
-// newVersion returns muster version, which users type before they find --version.
-func newVersion(s console.Streams) *cobra.Command {
-	return &cobra.Command{
-		Use:   "version",
-		Short: "Print the version of muster",
-		Args:  console.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprintln(s.Out, "muster", daemon.Version())
-			return err
-		},
-	}
-}
-
 // runHiddenCommand runs one of the lab's helper processes; ok is false if args name none.
 func runHiddenCommand(args []string, errw io.Writer) (code int, ok bool) {
 	var err error
