@@ -123,7 +123,7 @@ func Run(ctx context.Context, s console.Streams, args []string) int {
 
 // documentCommands print a manifest, a diff, a policy or a script, regardless of -o.
 var documentCommands = []string{
-	"create", "edit", "replace", "export", "install", "uninstall", "patch",
+	"create", "edit", "replace", "export", "install", "uninstall", "patch", "trial",
 	"terraform targets", "iam render", "iam operator-policy", "probe", "completion", cobra.ShellCompRequestCmd,
 }
 

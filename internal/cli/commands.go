@@ -23,6 +23,7 @@ const overview = `Muster migrates a kOps cluster from gossip DNS to the DNS mode
   muster approve [NAME]    Approve the step that is waiting
   muster pause [NAME]      Pause the migration before its next action
   muster rollback [NAME]   Undo the migration
+  muster trial [NAME]      Print the manifest of a small copy, to try it first
   muster explain ID        Explain a finding, such as MU712
 
 One stage at a time:  audit, plan, rehearse, reconcile, report
@@ -35,7 +36,9 @@ Questions and bugs:   https://github.com/muster-dev/muster/issues
 // commandGroups returns the commands as muster help all lists them, the most used first.
 func commandGroups(s console.Streams) []commandGroup {
 	return []commandGroup{
-		{"Migrate a cluster", []*cobra.Command{migratecmd.NewMigrate(s), migratecmd.NewStatus(s), migratecmd.NewApprove(s), migratecmd.NewPause(s), migratecmd.NewRollback(s)}},
+		{"Migrate a cluster", []*cobra.Command{
+			migratecmd.NewMigrate(s), migratecmd.NewStatus(s), migratecmd.NewApprove(s), migratecmd.NewPause(s), migratecmd.NewRollback(s), plancmd.NewTrial(s),
+		}},
 		{"One stage at a time", []*cobra.Command{
 			auditcmd.NewAudit(s), plancmd.NewPlan(s), labcmd.NewRehearse(s), migratecmd.NewReconcile(s),
 			reportcmd.NewReport(s), reportcmd.NewJournal(s), migratecmd.NewTerraform(s), migratecmd.NewPatch(s),

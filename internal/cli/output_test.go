@@ -99,6 +99,7 @@ func TestEveryCommandIsTriedWithoutOutput(t *testing.T) {
 		"muster terraform targets":  "needs the files that kOps generates",
 		"muster rehearse cluster":   "needs a cloud; prints as muster rehearse does",
 		"muster token revoke":       "needs the id of a token, which is random",
+		"muster trial":              "tried in trial.txt",
 	}
 	script, err := os.ReadFile("testdata/script/output.txt")
 	if err != nil {

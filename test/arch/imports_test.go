@@ -17,9 +17,10 @@ var allowedImports = map[string][]string{
 	"cmd/muster-peer":  {"gossip"},
 	"cmd/muster-agent": {"node"},
 
-	"cli":      {"fleet", "rehearse", "migrate", "audit", "gossip", "kube", "cluster", "node", "disk"},
+	"cli":      {"fleet", "rehearse", "trial", "migrate", "audit", "gossip", "kube", "cluster", "node", "disk"},
 	"fleet":    {"migrate", "audit", "cluster"},
 	"rehearse": {"migrate", "audit", "cluster", "node", "disk"},
+	"trial":    {"migrate", "cluster"},
 	"migrate":  {"audit", "gossip", "kube", "cluster", "node", "disk"},
 	"gossip":   {"cluster", "node", "disk"},
 	"audit":    {"cluster", "disk"},

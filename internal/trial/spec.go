@@ -1,0 +1,118 @@
+package trial
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// reasonAgainst returns why one value of a field that is otherwise copied is left out, or "". It gets the items of a list one by one.
+func (c *copier) reasonAgainst(path string, value any) string {
+	text := fmt.Sprint(value)
+	switch path {
+	case "spec.kubernetesApiAccess":
+		if c.overridesSecurityGroups() {
+			return "Your own security groups may allow less than the spec does"
+		}
+		if c.spec["networkID"] != nil && strings.HasSuffix(text, "/0") {
+			return "Your VPC may filter traffic, so the copy's API is not open to all addresses"
+		}
+	case "spec.serviceAccountIssuerDiscovery", "spec.iam.useServiceAccountExternalPermissions":
+		if c.issuerBucket() == "" && value != false {
+			return "The copy gets a public issuer only if kOps publishes the original's in S3"
+		}
+	case "spec.subnets.cidr":
+		subnet, _ := netip.ParsePrefix(text) // the spec has been validated
+		if !slices.ContainsFunc(c.original.NetworkCIDRs, subnet.Overlaps) {
+			return "kOps chooses the ranges of subnets that are outside spec.networkCIDR"
+		}
+	case "spec.channel":
+		if strings.Contains(text, "/") {
+			return ruleFor("spec.assets").reason
+		}
+	case "spec.dnsControllerGossipConfig.seed", "spec.dnsControllerGossipConfig.secondary.seed":
+		if !strings.HasPrefix(text, "127.") {
+			return ruleFor("spec.networkID").reason
+		}
+	case "spec.kubeAPIServer.admissionControl", "spec.kubeAPIServer.appendAdmissionPlugins", "spec.kubeAPIServer.enableAdmissionPlugins":
+		if text == "EventRateLimit" || text == "ImagePolicyWebhook" {
+			return "The admission plugin " + text + " needs a file that the copy lacks"
+		}
+	case "spec.rollingUpdate.maxSurge":
+		if text == "0" || text == "0%" {
+			return "In a small cluster, the pods of a drained worker need a new node"
+		}
+	case "spec.suspendProcesses":
+		if text == "Launch" || text == "Terminate" || text == "AddToLoadBalancer" {
+			return "A new Auto Scaling group needs the process " + text
+		}
+	}
+	return ""
+}
+
+// overridesSecurityGroups reports whether the operator provides security groups in place of kOps's. Such clusters are updated with
+// --lifecycle-overrides, so that the spec's rules need not exist (v1.36.2:docs/security_groups.md).
+func (c *copier) overridesSecurityGroups() bool {
+	overrides := objectAt(c.spec, "api", "loadBalancer")["securityGroupOverride"] != nil
+	for _, group := range c.groups {
+		overrides = overrides || group["securityGroupOverride"] != nil
+	}
+	return overrides
+}
+
+// issuerBucket returns the S3 bucket in which kOps makes the original's issuer public, or "". If the spec names another issuer, the
+// bucket may be private, and kOps would give the copy's documents a public ACL (v1.35.1:pkg/model/issuerdiscovery.go:94).
+func (c *copier) issuerBucket() string {
+	location, _ := objectAt(c.spec, "serviceAccountIssuerDiscovery")["discoveryStore"].(string)
+	path, inS3 := strings.CutPrefix(location, "s3://")
+	if !inS3 || objectAt(c.spec, "kubeAPIServer")["serviceAccountIssuer"] != nil {
+		return ""
+	}
+	bucket, _, _ := strings.Cut(path, "/")
+	return bucket
+}
+
+// copyClusterSpec returns the copy's spec, with values of its own where kOps's defaults would be shared or less safe.
+func (c *copier) copyClusterSpec(cfg Config) object {
+	spec := c.copyFields("spec", c.spec)
+	spec["configBase"] = strings.TrimSuffix(cfg.State, "/") + "/" + c.name
+	if issuer := objectAt(spec, "serviceAccountIssuerDiscovery"); issuer != nil {
+		issuer["discoveryStore"] = "s3://" + c.issuerBucket() + "/" + c.name
+		c.notef("kOps publishes the copy's issuer in %s. The bucket has to allow public reads there.", issuer["discoveryStore"])
+	}
+	if objectAt(c.spec, "kubeAPIServer")["authorizationMode"] != nil { // without either field, kOps allows every request
+		spec["authorization"] = object{"rbac": object{}}
+	}
+	for _, field := range []string{"gossipConfig", "dnsControllerGossipConfig"} {
+		for _, path := range [][]string{{field}, {field, "secondary"}} {
+			if secret := objectAt(c.spec, path...)["secret"]; secret != nil && secret != "" {
+				objectAt(spec, path...)["secret"] = cfg.GossipSecret
+			}
+		}
+	}
+	// Each termination handler receives the events of all instances in the region, and selects them by a tag that is the same in all
+	// clusters by default (v1.35.1:pkg/model/awsmodel/nodeterminationhandler.go:47, pkg/model/components/nodeterminationhandler.go:78).
+	if objectAt(spec, "nodeTerminationHandler") == nil {
+		spec["nodeTerminationHandler"] = object{}
+	}
+	objectAt(spec, "nodeTerminationHandler")["managedASGTag"] = "aws-node-termination-handler/" + c.name
+	c.separateCilium(objectAt(spec, "networking", "cilium"))
+	limitToOne(objectAt(spec, "warmPool"), "minSize", "maxSize")
+	// Each replica of these add-ons needs a node of its own.
+	limitToOne(objectAt(spec, "networking", "calico"), "typhaReplicas")
+	limitToOne(objectAt(spec, "podIdentityWebhook"), "replicas")
+	return spec
+}
+
+func (c *copier) separateCilium(cilium object) {
+	// Cilium's operator deletes the unattached network interfaces that are tagged with its cluster's name, and kOps calls every
+	// cluster "default" (initENIGarbageCollectionTags in Cilium; v1.35.1:pkg/model/components/cilium.go:91).
+	if cilium["ipam"] == "eni" {
+		cilium["clusterName"], _, _ = strings.Cut(c.name, ".")
+	}
+	if cilium["enableEncryption"] == true && cilium["encryptionType"] != "wireguard" {
+		cilium["encryptionType"] = "wireguard"
+		c.notef("The copy's Cilium encrypts with WireGuard, because IPsec needs a secret.")
+	}
+}

@@ -1,0 +1,164 @@
+// Package trial derives the manifest of a small copy of a cluster on AWS, on which an operator can try the migration. It does no I/O.
+//
+// The copy has only the fields that fields.txt lists as self-contained, so a field that Muster does not know can do no harm. kOps
+// creates all of the copy's resources anew. The copy has its own folders in the original's buckets, and refers to the same images,
+// prefix lists and permissions boundary. It accepts no connection that the original's spec refuses.
+package trial
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/yaml" // kOps reads specs with this package, for which an unquoted "no" is false
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
+)
+
+// Config says what to copy. All fields are required.
+type Config struct {
+	Original *store.Cluster
+	// State is the URL of the state store of both clusters.
+	State string
+	// GossipSecret is a random text. It replaces the original's gossip secrets, if there are any.
+	GossipSecret string
+}
+
+// A Copy is a trial cluster that has not been created yet.
+type Copy struct {
+	Name string
+	// Manifest is the input of kops create.
+	Manifest []byte
+	// LeftOut has the paths of the fields, and the names of the instance groups, that the copy lacks. Its keys are the reasons.
+	LeftOut map[string][]string
+	// Notes are what the operator has to know or do before creating the copy.
+	Notes []string
+	// Costs lists what AWS charges for.
+	Costs []string
+
+	original, parsed *cluster.Cluster
+	release          kops.Release
+}
+
+// A copier has the original, and collects what there is to say about the copy.
+type copier struct {
+	name     string // of the copy
+	original *cluster.Cluster
+	spec     object            // of the original
+	groups   map[string]object // the specs of the original's instance groups, by name
+	leftOut  map[string][]string
+	notes    []string
+}
+
+// New returns the copy of a cluster. An error says why the cluster cannot be copied.
+func New(cfg Config) (*Copy, error) {
+	original, err := cfg.Original.Parse()
+	if err != nil {
+		return nil, err
+	}
+	release, updated, err := cfg.Original.Release()
+	if err != nil {
+		return nil, err
+	}
+	if !updated {
+		return nil, fmt.Errorf("%s has no kops-version.txt in the state store, so its kOps is unknown; name a cluster that kOps has created", original.Name)
+	}
+	if err := checkOriginal(original, release); err != nil {
+		return nil, err
+	}
+	c := &copier{name: nameOfCopy(cfg.State, original.Name), original: original, groups: map[string]object{}, leftOut: map[string][]string{}}
+	if err := c.readSpecs(cfg.Original); err != nil {
+		return nil, err
+	}
+	spec, groups := c.copyClusterSpec(cfg), c.copyGroups()
+	manifest, err := encodeManifest(c.name, spec, groups)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := cluster.Parse("the copy of "+original.Name, manifest)
+	if err != nil {
+		return nil, err
+	}
+	c.noteNetwork(parsed)
+	return &Copy{
+		Name: c.name, Manifest: manifest, LeftOut: c.leftOut, Notes: c.notes, Costs: listCosts(parsed, objectAt(spec, "warmPool"), groups),
+		original: original, parsed: parsed, release: release,
+	}, nil
+}
+
+func checkOriginal(c *cluster.Cluster, r kops.Release) error {
+	const dryRun = "check the migration with muster migrate --dry-run instead"
+	if c.Cloud != cluster.AWS {
+		return fmt.Errorf("%s is on %s, and Muster copies only clusters on AWS; %s", c.Name, c.Cloud, dryRun)
+	}
+	if mode := c.DNSMode(r); mode != cluster.Gossip && mode != cluster.Hybrid {
+		return fmt.Errorf("the spec of %s does not use gossip, so a copy would have nothing to migrate; name a cluster whose migration has not started", c.Name)
+	}
+	for _, zone := range zonesWith(c, "Private") {
+		if !slices.Contains(zonesWith(c, "Utility"), zone) {
+			return fmt.Errorf("%s has no utility subnet in the zone %q, which a copy in its own VPC needs for a NAT gateway; %s", c.Name, zone, dryRun)
+		}
+	}
+	return nil
+}
+
+// nameOfCopy returns a short name without any part of the original's. kops delete cluster finds SQS queues, EventBridge rules and key
+// pairs by a prefix of their names (v1.35.1:pkg/resources/aws: sqs.go:66, eventbridge.go:88, aws.go:716), and IAM policies may
+// match names with wildcards. The name is always the same, so that a forgotten copy is noticed.
+func nameOfCopy(state, original string) string {
+	return fmt.Sprintf("trial-%.4x.k8s.local", sha256.Sum256([]byte(strings.TrimSuffix(state, "/")+"/"+original)))
+}
+
+// A document is a Cluster or an InstanceGroup.
+type document struct {
+	APIVersion string `json:"apiVersion"`
+	Kind       string `json:"kind"`
+	Metadata   object `json:"metadata"`
+	Spec       object `json:"spec"`
+}
+
+const (
+	apiVersion   = "kops.k8s.io/v1alpha2"
+	clusterLabel = "kops.k8s.io/cluster"
+)
+
+func (c *copier) readSpecs(stored *store.Cluster) error {
+	for _, o := range append([]store.Object{stored.Spec}, stored.Groups...) {
+		var d document
+		if yaml.Unmarshal(o.Data, &d) != nil { // the error may quote a secret
+			return fmt.Errorf("%s in the state store is not YAML that kOps can read; correct that file", o.Key)
+		}
+		if d.Kind == cluster.KindCluster {
+			c.spec = d.Spec
+		} else {
+			c.groups[fmt.Sprint(d.Metadata["name"])] = d.Spec
+		}
+		delete(objectAt(d.Metadata, "labels"), clusterLabel)
+		for _, field := range []string{"annotations", "labels"} {
+			if len(objectAt(d.Metadata, field)) > 0 {
+				c.leaveOut("metadata."+field, ruleFor("spec.hooks").reason)
+			}
+		}
+	}
+	return nil
+}
+
+func encodeManifest(name string, spec object, groups map[string]object) ([]byte, error) {
+	documents := []document{{apiVersion, cluster.KindCluster, object{"name": name}, spec}}
+	for _, group := range slices.Sorted(maps.Keys(groups)) {
+		documents = append(documents, document{apiVersion, cluster.KindGroup, object{"name": group, "labels": object{clusterLabel: name}}, groups[group]})
+	}
+	var texts []string
+	for _, d := range documents {
+		text, err := yaml.Marshal(d)
+		if err != nil {
+			return nil, fmt.Errorf("encode the manifest of %s: %w", name, err)
+		}
+		texts = append(texts, string(text))
+	}
+	return []byte(strings.Join(texts, "---\n")), nil
+}
