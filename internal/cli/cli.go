@@ -123,7 +123,7 @@ func Run(ctx context.Context, s console.Streams, args []string) int {
 
 // documentCommands print a manifest, a diff, a policy or a script, regardless of -o.
 var documentCommands = []string{
-	"create", "edit", "replace", "export", "install", "uninstall", "patch",
+	"create", "edit", "replace", "export", "install", "uninstall", "patch", "trial",
 	"terraform targets", "iam render", "iam operator-policy", "probe", "completion", cobra.ShellCompRequestCmd,
 }
 
@@ -253,19 +253,6 @@ func addYesShorthand(flags *pflag.FlagSet) {
 type commandGroup struct {
 	title    string
 	commands []*cobra.Command
-}
-
-// newVersion returns muster version, which users type before they find --version.
-func newVersion(s console.Streams) *cobra.Command {
-	return &cobra.Command{
-		Use:   "version",
-		Short: "Print the version of muster",
-		Args:  console.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprintln(s.Out, "muster", daemon.Version())
-			return err
-		},
-	}
 }
 
 // runHiddenCommand runs one of the lab's helper processes; ok is false if args name none.
