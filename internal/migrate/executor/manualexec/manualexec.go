@@ -276,7 +276,7 @@ func (e *Executor) watchCluster(ctx context.Context, s plan.Planned, w reconcile
 	}
 	loss, err := env.EtcdLoss(ctx, env.ObserveCloud)
 	if loss != "" {
-		return retry.Permanent(errors.New(loss))
+		return retry.Permanent(errors.New(loss + "\nif your rolling update still runs, interrupt it now"))
 	}
 	return step.WhileAPIServerStarts(err)
 }
