@@ -48,7 +48,8 @@ func (s *setup) kopsPanics() {
 func (s *setup) kopsIsDenied() {
 	s.Helper()
 	denying := startDenyingAWS(s.T, s.aws, func(call string) bool { return call == "CreateLaunchTemplateVersion" })
-	s.wantStop(func() *command { return s.reconcile(denying.environ()) },
+	env := []string{"AWS_ENDPOINT_URL=" + denying.url} // kOps would copy another S3_ENDPOINT into the cluster, which stops the run earlier
+	s.wantStop(func() *command { return s.reconcile(env) },
 		"kops update: interrupted, because a permission is missing: LaunchTemplate/", s.name+": UnauthorizedOperation", "tasks are done")
 	s.wantTemporaryPolicy(true)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/drift"
+	"github.com/muster-dev/muster/internal/migrate/etcdpin"
 	"github.com/muster-dev/muster/internal/migrate/imagepin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
@@ -165,6 +166,10 @@ func (r *review) preview(ctx context.Context, k *kopsbin.Kops, edits []specchang
 	if err != nil {
 		return preview.Result{}, err
 	}
+	return r.runPreview(ctx, k, request)
+}
+
+func (r *review) runPreview(ctx context.Context, k *kopsbin.Kops, request preview.Request) (preview.Result, error) {
 	result, err := preview.Run(ctx, k, request)
 	r.mayLackDigest = func(image string) bool {
 		return request.MayLackDigest(image) || slices.Contains(result.Undigested, image)
@@ -187,13 +192,24 @@ func (r *review) newRequest(ctx context.Context, edits []specchange.Object) (req
 	return request, err
 }
 
-// previewMigration previews the spec as the plan will leave it.
+// newMigrationRequest asks for a preview of the spec as the plan will leave it. A migration to None also removes the pin of etcd that an
+// earlier run has left.
+func (r *review) newMigrationRequest(ctx context.Context) (preview.Request, error) {
+	request, err := r.newRequest(ctx, preview.EditsOf(r.plan, r.in.Spec))
+	request.Edits.UnpinEtcd = r.plan.Problem.To == cluster.None && etcdpin.IsPinned(r.seen.Manifest)
+	return request, err
+}
+
 func (r *review) previewMigration(ctx context.Context) (preview.Result, error) {
-	return r.preview(ctx, r.Kops, preview.EditsOf(r.plan, r.in.Spec))
+	request, err := r.newMigrationRequest(ctx)
+	if err != nil {
+		return preview.Result{}, err
+	}
+	return r.runPreview(ctx, r.Kops, request)
 }
 
 func (r *review) checkLimitedUpdates(ctx context.Context, migration preview.Result) (objection string, _ error) {
-	request, err := r.newRequest(ctx, preview.EditsOf(r.plan, r.in.Spec))
+	request, err := r.newMigrationRequest(ctx)
 	if err != nil {
 		return "", err
 	}
