@@ -117,6 +117,7 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	term.Answer(`^Type the cluster's name`, s.name)
 	term.Expect(`^step +5/`) // after the temporary changes, so there is something to undo
 	term.Type(ptytest.CtrlC)
+	term.Expect(`^Interrupted: cleaning up`)
 	term.WantExit(130)
 	term = s.inTerminal("migrate")
 	term.Answer(`^Continue\?`, "rollback")
