@@ -49,7 +49,8 @@ func TestKopsFailureIsReportedInOneLine(t *testing.T) {
 }
 
 func TestOnlyAFailureOfTheNetworkBeforeTheFirstTaskIsRepeated(t *testing.T) {
-	const noNetwork = "dial tcp: lookup s3.amazonaws.com: no such host"
+	// This is the end of what kOps 1.36.2 prints without a network.
+	const noNetwork = `request send failed, Get "http://127.0.0.1:9/b/a.k8s.local/config?x-id=GetObject": dial tcp 127.0.0.1:9: connect: network is unreachable`
 	for failure, want := range map[RunError]bool{{Cause: noNetwork}: true, {Cause: noNetwork, Done: "94 of 110"}: false, {Cause: "AccessDenied"}: false} {
 		if got := retry.IsUnanswered(Classify(&failure)); got != want {
 			t.Errorf("%+v: got %t", failure, got)
