@@ -14,7 +14,7 @@ jobs:
     outputs:
       targets: ${{ steps.parts.outputs.targets }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           persist-credentials: false
       - id: parts
@@ -30,7 +30,7 @@ jobs:
       matrix:
         targets: ${{ fromJSON(needs.list.outputs.targets) }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           fetch-depth: 0
           persist-credentials: false
@@ -48,7 +48,7 @@ jobs:
         run: |
           sudo git diff --unified=0 test/e2e/results.tsv | sed -n 's/^+\([a-z]\)/\1/p' >"row-${{ strategy.job-index }}.tsv"
       - if: ${{ !cancelled() && startsWith(matrix.targets, 'test-e2e') }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: row-${{ strategy.job-index }}
           path: row-*.tsv
@@ -59,17 +59,17 @@ jobs:
     if: ${{ !cancelled() }}
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
           pattern: row-*
           merge-multiple: true
       - run: |
           awk -F '\t' 'FILENAME ~ /^row-/ {row[$1] = $0; next} {print (($1 in row) ? row[$1] : $0)}' row-*.tsv test/e2e/results.tsv >results.tsv
           cat results.tsv
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: results
           path: results.tsv
