@@ -86,8 +86,8 @@ func (m Migration) DescribeAvailability() (text string) {
 		return "The API's availability is unknown, because no probe was recorded."
 	case failed == 0:
 		text = fmt.Sprintf("Muster sent %s to the API, and none failed.", humanize.Count(sent, "probe"))
-	default:
-		text = fmt.Sprintf("Muster sent %s to the API; %s failed, and the longest gap was %s.", humanize.Count(sent, "probe"), humanize.Thousands(failed), FormatGap(longest))
+	default: // the share of failed probes can be far above the share of the time in which the API was down
+		text = fmt.Sprintf("Muster sent %s to the API. The longest gap was %s.", humanize.Count(sent, "probe"), FormatGap(longest))
 	}
 	switch {
 	case len(m.Unmeasured) == 1 && m.Unmeasured[0].ProbeSource == "workers":
