@@ -1,7 +1,7 @@
 # A short opt-in list: each linter here has a reason. Who may import whom is test/arch's.
 version: "2"
 run:
-  build-tags: [bench, binaries, e2e, full, kops, race_sample, record] # so that the tests of all tiers are linted
+  build-tags: [bench, binaries, e2e, full, kops, matrix, race_sample, record] # so that the tests of all tiers are linted
 linters:
   default: none
   enable:

@@ -46,7 +46,8 @@ release: release-check
 	  skopeo copy --all --preserve-digests oci-archive:dist/$$image.oci.tar docker://$(REGISTRY)/$$image:$$tag || exit 1; done; done
 	@export GORELEASER_CURRENT_TAG=$(DIST_TAG) && $(call goreleaser,dist,release)
 
-release-check:
+release-check: ## refuse a release unless the matrix and the release suite have passed on its product code
+	@go run ./test/suite check
 	@[ -n '$(DIST_TAG)' ] && [ '$(DIST_TAG)' = 'v$(DIST_VERSION)' ] && [ -z "$$(git status --porcelain)" ] || \
 	  { echo 'make: a release is made from a tag such as v1.2.3; check it out without changes, and leave VERSION unset'; exit 2; }
 	@[ -n "$$GITHUB_TOKEN" ] || { echo 'make: a release is uploaded to GitHub; set GITHUB_TOKEN'; exit 2; }

@@ -47,7 +47,7 @@ engine-race: kops-sources $(if $(FULL),moto)
 	$(RACE) $(call RACEPACKAGES,$(if $(FULL),internal,$(addprefix internal/,node gossip migrate/reconcile migrate/roll))) -- $(RACEFLAGS)
 	$(if $(FULL),$(RACE) -tag race_sample -- $(RACEFLAGS))
 
-test-kops: build kubernetes kops samples $(if $(call in-full,test/terraform),opentofu) $(if $(call in-full,test/upgrade test/order test/terraform),bin/kops-1.37)
+test-kops: build kubernetes kops samples $(if $(call in-full,test/terraform),opentofu) $(if $(call in-full,test/upgrade test/order),bin/kops-1.37)
 test-kops: $(if $(call in-full,test/cluster),$(CLIENTS))
 test-kops: #> the real kOps, API server and OpenTofu on emulated clouds, with fake nodes (root)
 	$(PROGRAMS) $(TIER) -tag kops $(FOLDERS) -- -timeout 4h | $(FIGURES)
@@ -62,7 +62,13 @@ test-binaries: #> Muster's binaries in labs, under systemd, among real protokube
 # Nodes run the test binary, so it stays below bin/.
 test-e2e: build moto e2e-programs #> real nodes on emulated clouds; E2E=PATTERN selects scenarios (root)
 	@go test -c -vet=off -tags e2e -o bin/e2e/ ./test/e2e
-	@go run ./test/suite $(SUITEFLAGS) $(call selected,.)
+	@go run ./test/suite $(SUITEFLAGS) scenarios $(call selected,.)
+
+# With ROWS, the selected rows run even if they have passed. See go doc ./test/matrix.
+matrix: build kubernetes kops bin/kops-1.37 moto opentofu | kops-sources
+matrix: ## run the rows of the matrix that have not passed on this product code; ROWS=PATTERN selects rows (root)
+	@go test -c -vet=off -tags kops,full,matrix -o bin/matrix/ ./test/cluster ./test/clouds
+	@$(PROGRAMS) go run ./test/suite $(if $(ROWS),matrix '$(ROWS)',-release matrix)
 
 # One cluster runs at a time, since two would break the limits on latency. See go doc ./test/suite.
 release-suite: ## run the scenarios of a release that have not passed on this product code (root)
@@ -74,11 +80,11 @@ bench: $(if $(call in,test/peers),kubernetes kops-programs bin/optimized/protoku
 	$(if $(RUN),,$(if $(call in,test/e2e),$(MAKE) test-e2e SCHEDULES=inBench))
 
 full-run: ## run all five tiers in full, which takes many hours (root)
-	$(MAKE) --keep-going FULL=1 samples test test-engine test-kops test-binaries test-e2e
+	$(MAKE) --keep-going FULL=1 ROWS=. samples test test-engine test-kops matrix test-binaries test-e2e
 
 # The same run in parts, as one line of make's arguments each. The nightly workflow has a job for each.
 parts: SCHEDULES = $(NIGHTLY)
 parts:
-	@printf '%s\n' 'samples test' test-engine test-kops test-binaries $(foreach s,$(call selected,.),'test-e2e E2E=^$s')
+	@printf '%s\n' 'samples test' test-engine test-kops 'matrix ROWS=.' test-binaries $(foreach s,$(call selected,.),'test-e2e E2E=^$s')
 
-.PHONY: tiers test test-engine engine-migrations engine-race test-kops test-binaries test-e2e release-suite bench full-run parts
+.PHONY: tiers test test-engine engine-migrations engine-race test-kops test-binaries test-e2e matrix release-suite bench full-run parts

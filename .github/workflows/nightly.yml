@@ -8,6 +8,9 @@ on:
 permissions:
   contents: read
 
+env:
+  RESULTS: internal/migrate/plan/tested/results.tsv
+
 jobs:
   list:
     runs-on: ubuntu-24.04
@@ -43,11 +46,11 @@ jobs:
           echo "TEST_SEED=$TEST_SEED"
           sudo git config --system safe.directory "$PWD"
           sudo --preserve-env env "PATH=$PATH" MUSTER_REQUIRE_ALL=1 make FULL=1 ${{ matrix.targets }}
-      - name: Extract the scenario's row of the results
-        if: ${{ !cancelled() && startsWith(matrix.targets, 'test-e2e') }}
+      - name: Extract the job's rows of the results
+        if: ${{ !cancelled() && (startsWith(matrix.targets, 'test-e2e') || startsWith(matrix.targets, 'matrix')) }}
         run: |
-          sudo git diff --unified=0 test/e2e/results.tsv | sed -n 's/^+\([a-z]\)/\1/p' >"row-${{ strategy.job-index }}.tsv"
-      - if: ${{ !cancelled() && startsWith(matrix.targets, 'test-e2e') }}
+          sudo git diff --unified=0 "$RESULTS" | sed -n 's/^+\([a-z]\)/\1/p' >"row-${{ strategy.job-index }}.tsv"
+      - if: ${{ !cancelled() && (startsWith(matrix.targets, 'test-e2e') || startsWith(matrix.targets, 'matrix')) }}
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: row-${{ strategy.job-index }}
@@ -67,7 +70,7 @@ jobs:
           pattern: row-*
           merge-multiple: true
       - run: |
-          awk -F '\t' 'FILENAME ~ /^row-/ {row[$1] = $0; next} {print (($1 in row) ? row[$1] : $0)}' row-*.tsv test/e2e/results.tsv >results.tsv
+          { head -n 1 "$RESULTS"; { cat row-*.tsv; tail -n +2 "$RESULTS"; } | awk -F '\t' '!seen[$1]++' | LC_ALL=C sort; } >results.tsv
           cat results.tsv
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:

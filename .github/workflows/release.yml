@@ -23,6 +23,7 @@ jobs:
         with:
           packages: skopeo
       - run: make test
+      # This publishes nothing unless the matrix and the release suite have passed on the tag's product code.
       - env:
           GITHUB_TOKEN: ${{ github.token }}
         run: |

@@ -30,7 +30,7 @@ func goFiles(t *testing.T, visit func(path, source string)) {
 
 // A test with a mistyped tag would never run, and nothing else would notice.
 func TestEveryBuildTagIsOneThatMakeSets(t *testing.T) {
-	known := strings.Fields("bench binaries e2e full kops race_sample record  race unix linux darwin windows dragonfly freebsd netbsd openbsd")
+	known := strings.Fields("bench binaries e2e full kops matrix race_sample record  race unix linux darwin windows dragonfly freebsd netbsd openbsd")
 	goFiles(t, func(path, source string) {
 		line, _, _ := strings.Cut(source, "\n")
 		for _, tag := range regexp.MustCompile(`\w+`).FindAllString(strings.TrimPrefix(line, "//go:build"), -1) {

@@ -3,9 +3,13 @@
 package clouds
 
 import (
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/test/matrix"
+	"github.com/muster-dev/muster/test/suite/migrated"
 )
 
 // What a run prints at the moments at which tests kill it.
@@ -16,16 +20,36 @@ const (
 	atApproval            = `waits for approval`
 )
 
-// There, kOps 1.35 marks each server that a rollback creates as outdated, and cannot launch a control-plane node.
-func TestHetznerIsRolledBackAndMigrated(t *testing.T) {
-	createCluster(t, cluster.Hetzner, 1).rollBackAndMigrate(atApproval, 2*workers, workers+1)
+// This is the one row of the matrix that CI has time for.
+func TestHetznerIsRolledBackAndMigrated(t *testing.T) { runRow(t, matrix.Find("hetzner-single")) }
+
+// runRow creates the cluster of a row, rolls a migration back, and migrates the cluster to the end.
+func runRow(t *testing.T, r matrix.Row) {
+	n := r.ControlPlaneNodes
+	c := createCluster(t, r.Cloud, n, r.Flags...)
+	switch r.Cloud {
+	case cluster.Azure: // The rollback comes before the canary, which cannot return to gossip. Workers are replaced twice.
+		c.upgradeAsPrinted()
+		c.rollBackAndMigrate(atApproval, n, 2*workers+n)
+	case cluster.Hetzner: // kOps 1.35 marks each server that a rollback creates as outdated, and cannot launch a control-plane node.
+		c.rollBackAndMigrate(atApproval, 2*workers, workers+n)
+	case cluster.OpenStack: // Workers are replaced twice, and the rollback comes between the two.
+		c.rollBackAndMigrate(atApproval, 2*workers, 2*workers+n)
+	case cluster.Scaleway: // kOps never takes back its mark of an outdated server.
+		c.rollBackAndMigrate(atNewControlPlaneNode, 2*workers+1+n, workers+n)
+	default:
+		c.rollBackAndMigrate(atNewControlPlaneNode, 2*(workers+1), workers+n)
+	}
+	migrated.Print(r.WantPlan(t, c.account.Store, clusterName))
 }
 
 // rollBackAndMigrate migrates up to a moment, rolls back, and migrates to the end. Each of the three runs is killed once on its way. The
 // numbers are of the machines replaced by the first two runs together, and by the last.
 func (c *testCluster) rollBackAndMigrate(turnAt string, thereAndBack, toTheEnd int) {
 	c.interrupt(c.migrate(), atUpdate, turnAt)
-	c.interrupt(c.rollback(), atWorkerDeletion)
+	if running, _ := c.account.Machines(); thereAndBack > len(running)-workers { // otherwise it replaces no worker
+		c.interrupt(c.rollback(), atWorkerDeletion)
+	}
 	c.complete(c.rollback())
 	c.wantReplaced(thereAndBack)
 	c.wantSettled(c.oldKops)
@@ -38,4 +62,15 @@ func (c *testCluster) rollBackAndMigrate(turnAt string, thereAndBack, toTheEnd i
 	if c.cloud == cluster.DigitalOcean || c.cloud == cluster.Hetzner || c.cloud == cluster.OpenStack {
 		c.muster(done, "audit", "cluster")
 	}
+}
+
+// upgradeAsPrinted runs the commands of the blocker that asks for a control plane of kOps 1.36.
+func (c *testCluster) upgradeAsPrinted() {
+	commands := regexp.MustCompile(kops136+` ((?:rolling-)?update cluster .*?--yes)`).FindAllStringSubmatch(c.muster(blocked, c.dryRun()...), -1)
+	if len(commands) != 2 {
+		c.Fatalf("the blocker has the commands %q", commands)
+	}
+	c.kops(kops136, strings.Fields(commands[0][1])...)
+	c.kops(kops136, append(strings.Fields(commands[1][1]), "--control-plane-interval=1s", "--validate-count=1", "--post-drain-delay=0s")...)
+	c.oldKops = kops136
 }

@@ -53,15 +53,7 @@ func emptyAccount(t *testing.T, name string) *setup {
 // createByKops has the previous kOps make a gossip cluster, with fields set in some groups, or in the cluster for "". Zones in flags are added to its own.
 func (s *setup) createByKops(fields map[string]string, flags ...string) {
 	s.Helper()
-	t, name := s.T, s.name
-	key := filepath.Join(t.TempDir(), "id.pub")
-	write(t, key, string(sshKey(s)))
-	const image = "ami-1e749f67" // one that the emulator knows
-	s.kopsBefore(append([]string{
-		"create", "cluster", "--name", name, "--cloud=aws", "--zones=us-east-1a,us-east-1b", "--dns=private", "--networking=cilium",
-		"--control-plane-zones=us-east-1a", "--control-plane-size=m5.large", "--node-count=4", "--node-size=m5.large",
-		"--kubernetes-version=1.34.2", "--image=" + image, "--ssh-public-key", key,
-	}, flags...)...)
+	s.createSpec(flags...)
 	for group, field := range fields {
 		if group == "" {
 			s.kopsBefore("edit", "cluster", "--set", field)
@@ -70,12 +62,31 @@ func (s *setup) createByKops(fields map[string]string, flags ...string) {
 		}
 	}
 	s.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
+	s.startCreated()
+}
+
+// createSpec has the previous kOps store the spec of a gossip cluster.
+func (s *setup) createSpec(flags ...string) {
+	s.Helper()
+	key := filepath.Join(s.TempDir(), "id.pub")
+	write(s.T, key, string(sshKey(s)))
+	const image = "ami-1e749f67" // one that the emulator knows
+	s.kopsBefore(append([]string{
+		"create", "cluster", "--name", s.name, "--cloud=aws", "--zones=us-east-1a,us-east-1b", "--dns=private", "--networking=cilium",
+		"--control-plane-zones=us-east-1a", "--control-plane-size=m5.large", "--node-count=4", "--node-size=m5.large",
+		"--kubernetes-version=1.34.2", "--image=" + image, "--ssh-public-key", key,
+	}, flags...)...)
+}
+
+// startCreated starts the API server and the nodes of a cluster whose cloud resources exist.
+func (s *setup) startCreated() {
+	s.Helper()
 	var err error
-	if s.store, err = open.Store(t.Context(), stateStore, open.Config{Getenv: os.Getenv}); err != nil {
-		t.Fatal(err)
+	if s.store, err = open.Store(s.Context(), stateStore, open.Config{Getenv: os.Getenv}); err != nil {
+		s.Fatal(err)
 	}
-	if s.provider, err = aws.New(t.Context(), aws.Config{Cluster: name, Backoff: 20 * time.Millisecond}); err != nil {
-		t.Fatal(err)
+	if s.provider, err = aws.New(s.Context(), aws.Config{Cluster: s.name, Backoff: 20 * time.Millisecond}); err != nil {
+		s.Fatal(err)
 	}
 	s.startWithClusterCA()
 }

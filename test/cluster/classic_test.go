@@ -3,7 +3,6 @@
 package cluster
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -18,22 +17,10 @@ import (
 
 // Each cluster is rolled back after its workers were replaced, and then migrated.
 func TestMigrationAndRollbackOfOldClusters(t *testing.T) {
-	const classic = "--api-loadbalancer-class=classic"
-	create := func(t *testing.T, flags ...string) *setup {
-		s := emptyAccount(t, "prod.k8s.local")
-		s.createByKops(nil, append(flags, "--node-count=1")...)
-		return s
-	}
 	for name, begin := range map[string]func(*testing.T) *setup{
-		"classic on kOps 1.36": func(t *testing.T) *setup {
-			t.Setenv("KOPS_BEFORE", os.Getenv("KOPS"))
-			return create(t, classic)
-		},
-		"internal with Calico": func(t *testing.T) *setup {
-			return create(t, classic, "--api-loadbalancer-type=internal", "--topology=private", "--networking=calico")
-		},
 		"empty leftover": func(t *testing.T) *setup {
-			s := create(t, classic)
+			s := emptyAccount(t, "prod.k8s.local")
+			s.createByKops(nil, "--api-loadbalancer-class=classic", "--node-count=1")
 			s.kopsBefore("edit", "cluster", "--set=spec.api.loadBalancer.class=Network")
 			s.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
 			return s
@@ -72,9 +59,7 @@ func TestMigrationAndRollbackOfOldClusters(t *testing.T) {
 			s.wantOutput(s.migrateUntil("drop-classic"), "delete the Classic Load Balancer")
 			s.do(0, "approve")
 			s.migrateCommand(0, "--yes")
-			if left, err := elb.NewFromConfig(s.awsConfig()).DescribeLoadBalancers(t.Context(), nil); err != nil || len(left.LoadBalancerDescriptions) > 0 {
-				t.Errorf("Classic Load Balancers after the migration: %+v, %v", left, err)
-			}
+			s.wantNoClassicBalancer()
 			s.belongsToKops()
 		})
 	}
@@ -112,4 +97,11 @@ func (s *setup) attachedBalancers() (all []string) {
 	}
 	slices.Sort(all)
 	return all
+}
+
+func (s *setup) wantNoClassicBalancer() {
+	s.Helper()
+	if left, err := elb.NewFromConfig(s.awsConfig()).DescribeLoadBalancers(s.Context(), nil); err != nil || len(left.LoadBalancerDescriptions) > 0 {
+		s.Errorf("Classic Load Balancers after the migration: %+v, %v", left, err)
+	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
-// migrateCommand runs muster migrate with the real kOps, again if the machine was too busy, and returns all that it has printed.
+// migrateCommand runs muster migrate with the real kOps, and returns all that it has printed.
 func (s *setup) migrateCommand(code int, args ...string) string {
 	s.Helper()
 	return s.wantExit(code, func() *command {
@@ -28,10 +28,15 @@ func (s *setup) rollBack() {
 	s.wantExit(0, func() *command { return s.muster(nil, "rollback", "--yes", "--kops-before", os.Getenv("KOPS_BEFORE")) }, "Rolled back")
 }
 
+// copyUbuntuImage returns a new AMI that is named as kOps's default image is.
+func (s *setup) copyUbuntuImage(date string) (ami string) {
+	return regexp.MustCompile(`ami-\w+`).FindString(s.call(
+		"ec2 CopyImage SourceImageId=ami-1e749f67 SourceRegion=us-east-1 Name=ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-amd64-server-" + date))
+}
+
 // publishImage points the parameter /company/ami at a new AMI, and returns that.
 func (s *setup) publishImage(date string) (ami string) {
-	ami = regexp.MustCompile(`ami-\w+`).FindString(s.call(
-		"ec2 CopyImage SourceImageId=ami-1e749f67 SourceRegion=us-east-1 Name=ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-amd64-server-" + date))
+	ami = s.copyUbuntuImage(date)
 	s.call(`ssm PutParameter {"Name":"/company/ami","Type":"String","Overwrite":true,"Value":"` + ami + `"}`)
 	return ami
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -86,30 +87,52 @@ func withoutRoutes(s clusterSpec) clusterSpec {
 	return s
 }
 
-// classicApprovals counts the approvals before the new load balancer, the control plane, its last node, and the end of the old address.
-const classicApprovals = 4
-
-// migrateFromClassic types nothing but the cluster's name and the approvals.
+// migrateFromClassic types nothing but the cluster's name, the approvals, and a command that Muster prints.
 func migrateFromClassic(c *cluster) {
 	laptop, clients := c.newDesk("laptop"), c.watchOldClients()
 	oldAddress := strings.TrimPrefix(c.api.Host, "https://")
+	if c.direct {
+		laptop.repairKubeconfig(oldAddress)
+	}
 	c.wantUndisturbed(c.measure("migrate", func() {
-		began, approvals := time.Now(), 0
+		began, askedToDelete := time.Now(), false
 		laptop.answerToTheEnd(laptop.migrate(), func(string) {
-			if approvals++; approvals == classicApprovals {
+			if c.waitsAt("drop-classic") {
+				askedToDelete = true
+				c.readAnnouncement()
 				clients.wantUndisturbed("migrate", began)
 			}
 		})
-		if approvals != classicApprovals {
-			c.Errorf("muster migrate has asked for %d approvals, want %d", approvals, classicApprovals)
+		if !askedToDelete {
+			c.Error("muster migrate has not asked before it deleted the Classic Load Balancer")
 		}
 	}), c.controlPlaneNodes, len(c.workerImages))
-	c.run(kops136, "export", "kubeconfig", "--name", clusterName, "--admin")
+	c.run(c.newKops(), "export", "kubeconfig", "--name", clusterName, "--admin")
 	if c.connect(); strings.Contains(c.api.Host, oldAddress) {
 		c.Errorf("a new kubeconfig has the old address %s", oldAddress)
 	}
 	c.watchOldClients().wantWorking() // which have moved
 	c.wantMigrated()
+}
+
+// repairKubeconfig follows Muster's advice. kOps 1.37 does not look for a Classic Load Balancer, so the kubeconfig that it has
+// exported names a server that does not exist.
+func (d desk) repairKubeconfig(address string) {
+	cmd := d.command(d.home+"/bin/muster", slices.Concat([]string{"migrate", clusterName, "--dry-run", "--download-kops"}, d.planFlags())...)
+	cmd.Env, cmd.Dir = d.env, d.home
+	var words []string
+	code := d.exitCode(cmd, func(line string) { words = append(words, strings.Fields(line)...) })
+	output := strings.Join(words, " ")
+	export := regexp.MustCompile(`\S+ export kubeconfig .*?--admin`).FindString(output)
+	if code == 0 || export == "" || !strings.Contains(output, address) {
+		d.Fatalf("muster migrate exits %d; want a refusal with the address %s, and a command that exports a kubeconfig", code, address)
+	}
+	d.paste(export)
+}
+
+// waitsAt reports whether a step is the run's next one.
+func (c *cluster) waitsAt(step string) bool {
+	return strings.Contains(c.output(muster, "status", "-o", "json"), `"id": "`+step+`"`)
 }
 
 // rollBackToClassic rolls back right before the old launch template versions are deleted.
@@ -127,7 +150,7 @@ func rollBackToClassic(c *cluster) {
 // migrateToApproval runs muster migrate, and approves each step until the run waits at one.
 func (c *cluster) migrateToApproval(step string, flags ...string) (code int, output string) {
 	for range maxResumes {
-		if code, output = c.runMigrate(flags...); code != exitYourTurn || strings.Contains(c.output(muster, "status", "-o", "json"), `"id": "`+step+`"`) {
+		if code, output = c.runMigrate(flags...); code != exitYourTurn || c.waitsAt(step) {
 			break
 		}
 		c.run(muster, "approve")

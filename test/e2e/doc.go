@@ -37,7 +37,7 @@
 //
 // # Scenarios
 //
-// scenarios_test.go says which command runs each scenario, and results.tsv says when each last passed.
+// scenarios_test.go says which command runs each scenario, and results.tsv of package tested says when each last passed.
 // A name ends with the number of control-plane nodes. These run the real Cilium:
 //
 //   - default: gossip to None up to the last step that allows a rollback, and that rollback.
@@ -73,6 +73,8 @@
 //     digest fails. What was done by hand stays, and no port is opened to an address range.
 //   - classic-3: the API has a Classic Load Balancer that checks by TCP, and muster migrate on a terminal replaces it. Clients of the
 //     old address are held to the same limits as nodes until the last approval.
+//   - classic-direct-1.37: the same with --to-kops 1.37, and only that kOps in PATH. The kubeconfig that it exports does not work, so
+//     the operator first runs the command that Muster advises.
 //   - classic-1: a cluster of kOps 1.36 with a Classic Load Balancer, kubenet, and the names and leftovers of kOps 1.25 rolls back from the
 //     last step that allows it. In classic-no-route its spec names a cloud controller manager that gives the canary no route.
 //   - karpenter, karpenter-rollback: a cluster with Karpenter groups, real CRDs and a fake controller migrates, or rolls back.

@@ -12,8 +12,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/test/e2e/mirror"
 	"github.com/muster-dev/muster/test/e2e/vpc"
+	"github.com/muster-dev/muster/test/suite/migrated"
 )
 
 func migrateToNone(c *cluster) {
@@ -117,6 +120,22 @@ func (c *cluster) wantMigratedBy(kops string) {
 	c.wantProtokubeOn()
 	c.run(muster, "audit", "cluster", "--ready-for", "1.37")
 	c.wantConverged(kops)
+	c.reportMigration()
+}
+
+// reportMigration tells command suite which cluster the latest run has migrated.
+func (c *cluster) reportMigration() {
+	var stateStore store.Store
+	var err error
+	if c.account != nil {
+		stateStore = c.account.Store
+	} else {
+		stateStore, err = open.Store(c.Context(), "s3://"+stateBucket, open.Config{Getenv: os.Getenv})
+		c.must(err)
+	}
+	cluster, err := migrated.Read(c.Context(), stateStore, clusterName)
+	c.must(err)
+	migrated.Print(cluster)
 }
 
 // wantProtokubeOn checks that exactly the nodes of some roles take part in the gossip mesh.

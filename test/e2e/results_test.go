@@ -9,24 +9,40 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/muster-dev/muster/internal/migrate/plan/tested"
+	"github.com/muster-dev/muster/test/matrix"
 )
 
-func TestTheResultsHaveOneRowForEachScenario(t *testing.T) {
-	table, err := os.ReadFile("results.tsv")
-	if err != nil {
-		t.Fatal(err)
+func TestEachResultWithRealNodesIsOfAScenario(t *testing.T) {
+	for _, r := range tested.Recorded() {
+		if r.Nodes == tested.RealNodes && !slices.ContainsFunc(scenarios, func(s scenario) bool { return s.name == r.Test }) {
+			t.Errorf("there is no scenario %s; delete its row from results.tsv", r.Test)
+		}
 	}
+}
+
+// They share one table of results.
+func TestNoScenarioHasTheNameOfARow(t *testing.T) {
+	for _, r := range matrix.Rows {
+		if slices.ContainsFunc(scenarios, func(s scenario) bool { return s.name == r.Name }) {
+			t.Errorf("%s is both a scenario and a row of the matrix", r.Name)
+		}
+	}
+}
+
+func TestTheReleaseSuiteHasTheScenariosThatAreScheduledForIt(t *testing.T) {
 	var got, want []string
-	for line := range strings.Lines(string(table)) {
-		name, _, _ := strings.Cut(line, "\t")
-		got = append(got, name)
+	for _, s := range ReleaseSuite {
+		got = append(got, s.Name)
 	}
 	for _, s := range scenarios {
-		want = append(want, s.name)
+		if s.when <= forRelease {
+			want = append(want, s.name)
+		}
 	}
-	slices.Sort(want)
-	if diff := cmp.Diff(append([]string{"scenario"}, want...), got); diff != "" {
-		t.Errorf("run a new scenario to add its row to results.tsv, and delete the row of a deleted one (-want +got):\n%s", diff)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("ReleaseSuite (-scheduled +described):\n%s", diff)
 	}
 }
 

@@ -29,7 +29,7 @@ func TestOnlyWhatTheProgramsAreBuiltFromIsProductCode(t *testing.T) {
 		{r.edit, "lib/tagged_test.go", false},
 		{r.edit, "lib/data/page.md", false},
 		{r.edit, "test/e2e/helper.go", false},
-		{r.edit, tableFile, false},
+		{r.edit, resultsFile, false},
 		{remove, "lib/lib_test.go", false},
 		{remove, "lib/testdata/case.go", false},
 		{remove, "README.md", false},

@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/plan/tested"
 )
 
 // fakeScenarios stands in for the test binary. It adds the scenario to the file ran, and runs the script of that name, if there is one.
@@ -18,6 +21,9 @@ echo "the output of $name"
 [ ! -e "bin/$name.sh" ] || . "./bin/$name.sh"
 echo "e2e $name ok seconds=1"
 `
+
+// fakeRows is the same for a row, which ends by saying what it has migrated.
+var fakeRows = strings.Replace(fakeScenarios, `"e2e $name ok seconds=1"`, `'migrated: {"Cloud":"gce","Executor":"kops","FirstKops":"1.35","Steps":"scrub"}'`, 1)
 
 // A repository is a small module with one commit, and is the working directory.
 type repository struct{ *testing.T }
@@ -42,10 +48,19 @@ func newRepository(t *testing.T) repository {
 		"lib/data/page.md":     "",
 		"lib/testdata/case.go": "",
 		"test/e2e/helper.go":   "package e2e\n",
-		tableFile:              tableHeader + "\n",
-		testBinary:             fakeScenarios,
+		"cmd/muster/claims.go": "package main\n\nimport _ \"example/" + filepath.Dir(resultsFile) + "\"\n",
+		resultsFile:            tested.Results{}.String(),
+		scenario("").binary:    fakeScenarios,
 	} {
 		r.write(name, text)
+	}
+	r.write(filepath.Dir(resultsFile)+"/results.go", "package tested\n\nimport _ \"embed\"\n\n//go:embed results.tsv\nvar recorded string\n")
+	for _, row := range r.rows("") {
+		r.write(row.binary, fakeRows)
+		r.write(row.dir+"/doc.txt", "")
+	}
+	for _, p := range passages {
+		r.write(p.page, r.read(p.page)+"Before.\n<!--"+p.name+"-->\n<!--/"+p.name+"-->\nAfter.\n")
 	}
 	for _, name := range programs {
 		r.write(name, "")
@@ -97,9 +112,19 @@ func (r repository) product() product {
 	return p
 }
 
-func (r repository) row(scenario string) row {
+func (r repository) result(test string) tested.Result {
 	r.Helper()
-	t, err := readTable()
+	results, err := readResults()
 	r.must(err)
-	return t.find(scenario)
+	return results.Find(test)
 }
+
+func (r repository) rows(pattern string) []test {
+	r.Helper()
+	tests, err := rows(pattern)
+	r.must(err)
+	return tests
+}
+
+// scenarios returns the tests with some names, which are separated by spaces.
+func scenarios(names string) []test { return lists.Map(strings.Fields(names), scenario) }

@@ -5,32 +5,37 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
+	"slices"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/muster-dev/muster/internal/migrate/plan/tested"
 )
 
-// programs are the released programs, as the scenarios run them.
+// programs are the released programs, as the tests run them.
 var programs = []string{"bin/muster", "bin/muster-agent", "bin/muster-peer"}
 
-// A suite runs scenarios in the repository that is the working directory.
+// A suite runs tests in the repository that is the working directory.
 type suite struct {
 	release bool // see the package's comment
 	out     io.Writer
 }
 
-// A build is what the scenarios test.
+// A build is what the tests run.
 type build struct {
 	commit   string // empty if results are not recorded
 	product  string // the digest of the product code
 	programs string // the digest of [programs]
 }
 
-// run runs scenarios, also after one has failed, and ends with a summary.
-func (s suite) run(ctx context.Context, scenarios []string) (passed bool, err error) {
-	if len(scenarios) == 0 {
-		return false, fmt.Errorf("no scenario is selected; %s lists their names", tableFile)
+// run runs tests, some at once and also after one has failed, and ends with a summary.
+func (s suite) run(ctx context.Context, tests []test, atOnce int) (passed bool, err error) {
+	if len(tests) == 0 {
+		return false, errors.New("no test is selected; test/e2e/scenarios_test.go and test/matrix/rows.go have their names")
 	}
-	known, err := readTable()
+	known, err := readResults()
 	if err != nil {
 		return false, err
 	}
@@ -38,29 +43,62 @@ func (s suite) run(ctx context.Context, scenarios []string) (passed bool, err er
 	if err != nil {
 		return false, err
 	}
-	var summary, figures []string
-	defer func() { fmt.Fprint(s.out, strings.Join(append(summary, figures...), "")) }()
-	passed = true
-	for _, name := range scenarios {
-		if r := known.find(name); s.release && r.isProven(b.product) {
-			summary = append(summary, fmt.Sprintf("suite: %s has already passed on this product code, at %s in %s\n", name, r.commit, r.took))
-			continue
+	tests = slices.DeleteFunc(slices.Clone(tests), func(t test) bool {
+		r := known.Find(t.name)
+		skip := s.release && isProven(r, b.product)
+		if skip {
+			fmt.Fprintf(s.out, "suite: %s has already passed on this product code, at %s in %s\n", t.name, r.Commit, r.Duration)
 		}
-		o, err := runScenario(ctx, name, s.out)
-		if err != nil {
-			return false, err
-		}
-		verdict := "passed"
-		if !o.passed {
-			passed, verdict = false, "FAILED"
-		}
-		summary = append(summary, fmt.Sprintf("suite: %s %s in %v; see %s\n", name, verdict, o.took, o.log))
-		figures = append(figures, o.line+"\n")
-		if err := b.record(ctx, name, o); err != nil {
-			return false, fmt.Errorf("record the result of %s: %w", name, err)
+		return skip
+	})
+	output := s.out
+	if atOnce > 1 { // their lines would mix
+		output = io.Discard
+	}
+	var mu sync.Mutex // guards s.out, outcomes and the file of results
+	var outcomes []outcome
+	began := time.Now()
+	running, ctx := errgroup.WithContext(ctx)
+	running.SetLimit(atOnce)
+	for i, t := range tests {
+		running.Go(func() error {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			mu.Lock()
+			fmt.Fprintf(s.out, "suite: %s begins (%d of %d); its output goes to %s\n", t.name, i+1, len(tests), logDir)
+			mu.Unlock()
+			o, err := t.run(ctx, output)
+			if err != nil {
+				return err
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			outcomes = append(outcomes, o)
+			fmt.Fprintln(s.out, o)
+			if err := b.record(ctx, o); err != nil {
+				return fmt.Errorf("record the result of %s: %w", t.name, err)
+			}
+			return nil
+		})
+	}
+	err = running.Wait()
+	return s.printSummary(outcomes, time.Since(began)) && err == nil, err
+}
+
+// printSummary repeats the failures and the scenarios' figures, and reports whether all tests have passed.
+func (s suite) printSummary(outcomes []outcome, took time.Duration) (passed bool) {
+	failures := slices.DeleteFunc(slices.Clone(outcomes), func(o outcome) bool { return o.passed })
+	fmt.Fprintf(s.out, "suite: %d passed and %d failed in %v\n", len(outcomes)-len(failures), len(failures), took.Round(time.Second))
+	for _, o := range failures {
+		fmt.Fprintln(s.out, o)
+	}
+	for _, o := range outcomes {
+		if o.figures != "" {
+			fmt.Fprintln(s.out, o.figures)
 		}
 	}
-	return passed, nil
+	return len(failures) == 0
 }
 
 // identifyBuild finds out which commit the programs were built from. make has built them right before.
@@ -85,7 +123,7 @@ func (s suite) identifyBuild(ctx context.Context) (b build, err error) {
 }
 
 // record writes an outcome into the table.
-func (b build) record(ctx context.Context, scenario string, o outcome) error {
+func (b build) record(ctx context.Context, o outcome) error {
 	if b.commit == "" {
 		return nil
 	}
@@ -93,17 +131,18 @@ func (b build) record(ctx context.Context, scenario string, o outcome) error {
 		return err
 	}
 	today := time.Now().UTC().Format(time.DateOnly)
-	return updateRow(scenario, func(r *row) {
+	return updateResult(o.name, func(r *tested.Result) {
 		if o.passed {
-			*r = row{scenario, today, b.commit, b.product, o.took.String(), none}
+			*r = tested.Result{Test: o.name, Passed: today, Commit: b.commit, Product: b.product, Duration: o.took.String(), Cluster: o.cluster}
 		} else {
-			r.failedSince = today + " " + b.commit
+			r.FailedSince = today + " " + b.commit
 		}
+		r.Nodes = o.nodes
 	})
 }
 
 // checkUnchanged returns an error if the programs were built again from other product code. An edit alone does not reach a
-// scenario, and a build after a commit of tests or docs changes only the version that the programs report.
+// test, and a build after a commit of tests or docs changes only the version that the programs report.
 func (b build) checkUnchanged(ctx context.Context) error {
 	if digest, err := digestFiles(programs); err != nil || digest == b.programs {
 		return err

@@ -8,17 +8,19 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/internal/migrate/plan/tested"
 )
 
 const fails = "echo \"e2e $name FAIL seconds=2\"; exit 1"
 
 // wantRun runs a suite, checks its verdict and which scenarios it has run, and returns its output.
-func (r repository) wantRun(s suite, scenarios string, wantPassed bool, wantRan string) string {
+func (r repository) wantRun(s suite, names string, wantPassed bool, wantRan string) string {
 	r.Helper()
 	r.write("bin/ran", "")
 	var out strings.Builder
 	s.out = &out
-	passed, err := s.run(r.Context(), strings.Fields(scenarios))
+	passed, err := s.run(r.Context(), scenarios(names), 1)
 	if ran := strings.Join(strings.Fields(r.read("bin/ran")), " "); err != nil || passed != wantPassed || ran != wantRan {
 		r.Fatalf("passed is %t, %q ran, and the error is %v; want %t and %q\n%s", passed, ran, err, wantPassed, wantRan, &out)
 	}
@@ -26,14 +28,14 @@ func (r repository) wantRun(s suite, scenarios string, wantPassed bool, wantRan 
 }
 
 // wantError runs a suite that has to end with an error, and to leave the table as it was.
-func (r repository) wantError(ctx context.Context, s suite, scenarios, want string) {
+func (r repository) wantError(ctx context.Context, s suite, names, want string) {
 	r.Helper()
-	before := r.read(tableFile)
+	before := r.read(resultsFile)
 	s.out = &strings.Builder{}
-	if passed, err := s.run(ctx, strings.Fields(scenarios)); passed || err == nil || !strings.Contains(err.Error(), want) {
+	if passed, err := s.run(ctx, scenarios(names), 1); passed || err == nil || !strings.Contains(err.Error(), want) {
 		r.Errorf("passed is %t, and the error is %v; want %q", passed, err, want)
 	}
-	if after := r.read(tableFile); after != before {
+	if after := r.read(resultsFile); after != before {
 		r.Errorf("the table has changed:\n%s", after)
 	}
 }
@@ -45,14 +47,14 @@ func TestAReleaseRunsOnlyWhatHasNotPassedOnItsProductCode(t *testing.T) {
 	if want := "e2e c-1.37 ok seconds=1\ne2e b FAIL seconds=2\ne2e a ok seconds=1\n"; !strings.HasSuffix(out, want) {
 		t.Errorf("the output does not end with the figures:\n%s", out)
 	}
-	first := r.row("a")
+	first := r.result("a")
 
 	r.write("bin/b.sh", "")
 	r.edit("lib/lib_test.go")
 	second := r.commit()
 	r.wantRun(release, "c-1.37 b a", true, "b")
-	if a, b := r.row("a"), r.row("b"); a != first || b.commit != second || b.product != a.product || b.failedSince != none {
-		t.Errorf("the table is:\n%s", r.read(tableFile))
+	if a, b := r.result("a"), r.result("b"); a != first || b.Commit != second || b.Product != a.Product || b.FailedSince != "" {
+		t.Errorf("the table is:\n%s", r.read(resultsFile))
 	}
 	r.wantRun(release, "c-1.37 b a", true, "")
 	r.wantRun(suite{}, "a", true, "a")
@@ -64,9 +66,9 @@ func TestAReleaseRunsOnlyWhatHasNotPassedOnItsProductCode(t *testing.T) {
 
 func TestEachResultIsWrittenBeforeTheNextScenarioBegins(t *testing.T) {
 	r := newRepository(t)
-	r.write("bin/b.sh", "cp "+tableFile+" bin/seen")
+	r.write("bin/b.sh", "cp "+resultsFile+" bin/seen")
 	r.wantRun(suite{}, "a b", true, "a b")
-	if want := tableHeader + "\n" + r.row("a").String() + "\n"; r.read("bin/seen") != want || r.row("a").product != r.product().digest {
+	if want := (tested.Results{r.result("a")}).String(); r.read("bin/seen") != want || r.result("a").Product != r.product().digest {
 		t.Errorf("the second scenario saw:\n%s", r.read("bin/seen"))
 	}
 }
@@ -74,14 +76,14 @@ func TestEachResultIsWrittenBeforeTheNextScenarioBegins(t *testing.T) {
 func TestAFailureKeepsTheLastPassAndItsLogAndIsRunAgain(t *testing.T) {
 	r := newRepository(t)
 	r.wantRun(suite{}, "a", true, "a")
-	pass, commit := r.row("a"), r.commit()
+	pass, commit := r.result("a"), r.commit()
 	for _, script := range []string{fails, "exit 0", "echo e2e a ok; exit 1"} {
 		r.write("bin/a.sh", script)
 		if out := r.wantRun(suite{release: script != fails}, "a", false, "a"); !strings.Contains(out, "\ne2e a FAIL") {
 			t.Errorf("after %q the output is:\n%s", script, out)
 		}
 	}
-	if got := r.row("a"); got.commit != pass.commit || !strings.HasSuffix(got.failedSince, " "+commit) {
+	if got := r.result("a"); got.Commit != pass.Commit || !strings.HasSuffix(got.FailedSince, " "+commit) {
 		t.Errorf("the row is %v", got)
 	}
 	if logs, _ := filepath.Glob(logDir + "/a-*.log"); len(logs) != 4 || !strings.Contains(r.read(logs[0]), "the output of a") {
@@ -93,8 +95,8 @@ func TestProductCodeThatIsNotCommittedIsNotRecorded(t *testing.T) {
 	r := newRepository(t)
 	r.edit("lib/lib.go")
 	r.wantError(t.Context(), suite{release: true}, "a", "not committed: lib/lib.go")
-	if out := r.wantRun(suite{}, "a", true, "a"); !strings.Contains(out, "not recorded") || r.row("a").passed != noPass {
-		t.Errorf("the row is %v, and the output:\n%s", r.row("a"), out)
+	if out := r.wantRun(suite{}, "a", true, "a"); !strings.Contains(out, "not recorded") || r.result("a").Passed != "" {
+		t.Errorf("the row is %v, and the output:\n%s", r.result("a"), out)
 	}
 }
 
@@ -125,19 +127,19 @@ func TestAnInterruptedScenarioHasNotFailed(t *testing.T) {
 	r.write("bin/a.sh", "for _ in $(seq 100); do sleep 0.1; done")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	_, err := suite{out: canceler{cancel}}.run(ctx, []string{"a", "b"})
-	if err == nil || r.read("bin/ran") != "a\n" || r.row("a").failedSince != none {
-		t.Errorf("the error is %v, %q ran, and the row is %v", err, r.read("bin/ran"), r.row("a"))
+	_, err := suite{out: canceler{cancel}}.run(ctx, scenarios("a b"), 1)
+	if err == nil || r.read("bin/ran") != "a\n" || r.result("a").FailedSince != "" {
+		t.Errorf("the error is %v, %q ran, and the row is %v", err, r.read("bin/ran"), r.result("a"))
 	}
 }
 
 func TestBadInputIsAnError(t *testing.T) {
 	r := newRepository(t)
-	r.wantError(t.Context(), suite{}, "", "no scenario is selected")
-	r.must(os.Remove(testBinary))
+	r.wantError(t.Context(), suite{}, "", "no test is selected")
+	r.must(os.Remove(scenario("a").binary))
 	r.wantError(t.Context(), suite{}, "a", "start a")
-	r.write(tableFile, tableHeader+"\n<<<<<<< HEAD\n")
+	r.write(resultsFile, tested.Results{}.String()+"<<<<<<< HEAD\n")
 	r.wantError(t.Context(), suite{}, "a", "results.tsv:2")
-	r.write(tableFile, "")
+	r.write(resultsFile, "")
 	r.wantError(t.Context(), suite{}, "a", "results.tsv:1")
 }

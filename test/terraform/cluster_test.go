@@ -23,9 +23,8 @@ import (
 )
 
 const (
-	oldKops    = "kops-1.35"
-	newKops    = "kops-1.36"
-	directKops = "kops-1.37"
+	oldKops = "kops-1.35"
+	newKops = "kops-1.36"
 
 	bucket = "kops-state"
 	// Terraform's names cannot begin with a digit, so kOps gives some of this cluster's a prefix.
@@ -95,12 +94,12 @@ func (w *workspace) awsConfig() aws.Config {
 }
 
 // generateGossipCluster has kOps 1.35 store the spec of a new cluster, and generate its files.
-func (w *workspace) generateGossipCluster(name string, flags ...string) {
+func (w *workspace) generateGossipCluster(name string) {
 	w.Helper()
-	w.do(oldKops, append([]string{"create", "cluster", "--name", name, "--cloud=aws", "--zones=us-east-1a", "--dns=private", "--networking=cilium",
+	w.do(oldKops, "create", "cluster", "--name", name, "--cloud=aws", "--zones=us-east-1a", "--dns=private", "--networking=cilium",
 		"--control-plane-size=m5.large", "--node-count=2", "--node-size=m5.large", "--kubernetes-version=1.34.2",
 		"--image=ami-1e749f67", // one that the emulator knows
-		"--target=terraform", "--out=" + targetDir}, flags...)...)
+		"--target=terraform", "--out="+targetDir)
 }
 
 // attachTargetGroups does what the operator does with the AWS CLI after step expose.

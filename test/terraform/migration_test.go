@@ -4,7 +4,6 @@ package terraform
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -53,33 +52,6 @@ func TestMigrationWithOpenTofu(t *testing.T) {
 	}
 }
 
-// Without the permission to pull images, kOps 1.37 gives the workers' role no policy at all.
-func TestDirectMigrationWithOpenTofu(t *testing.T) {
-	w := newWorkspace(t)
-	w.generateGossipCluster(clusterName, "--set=spec.iam.allowContainerRegistry=false")
-	w.tofu("init")
-	w.tofu("apply", "-auto-approve")
-
-	changes := maps.Clone(stepChanges)
-	changes["narrow"] = []change{{workerPolicy, "delete"}}
-	for _, step := range w.planMigration("--to-kops", "1.37") {
-		switch {
-		case step.ID == "set-none":
-			w.do(directKops, "edit", "cluster", "--name", clusterName, "--set", "spec.topology.dns.type=None")
-		case step.prints("muster terraform check"):
-			w.generate(directKops)
-			w.apply(step, changes[step.ID])
-			delete(changes, step.ID)
-		}
-	}
-	if len(changes) > 0 {
-		t.Errorf("no step has applied %v", changes)
-	}
-	w.generate(directKops)
-	w.patch() // as a pipeline would that was written for kOps 1.36
-	w.wantEmptyPlan()
-}
-
 // step is a step of the migration plan.
 type step struct {
 	ID  string
@@ -90,9 +62,9 @@ func (s step) prints(command string) bool {
 	return slices.ContainsFunc(s.How, func(line string) bool { return strings.Contains(line, command) })
 }
 
-func (w *workspace) planMigration(flags ...string) []step {
+func (w *workspace) planMigration() []step {
 	w.Helper()
-	w.do("muster", append([]string{"plan", "cluster", clusterName, "--to", "none", "--via", "terraform", "-o", planFile}, flags...)...)
+	w.do("muster", "plan", "cluster", clusterName, "--to", "none", "--via", "terraform", "-o", planFile)
 	var plan struct{ Steps []step }
 	w.must(json.Unmarshal(w.read(planFile), &plan))
 	return plan.Steps
@@ -105,14 +77,8 @@ func (w *workspace) applyStep(s step) {
 		w.patch()
 	}
 	w.tryBefore(s.ID)
-	w.apply(s, stepChanges[s.ID])
-}
-
-// apply plans, checks and applies a step from the files as they are. The plan has to have some changes.
-func (w *workspace) apply(s step, changes []change) {
-	w.Helper()
 	w.savePlan(w.targets(s.ID)...)
-	w.wantAccepted(s.ID, changes)
+	w.wantAccepted(s.ID, stepChanges[s.ID])
 	w.tofu("apply", savedPlan)
 	if s.prints("attach-load-balancer-target-groups") {
 		w.attachTargetGroups()

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/tested"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
@@ -44,11 +45,21 @@ func (c caution) shorten(width, rows int) []string {
 	return lines
 }
 
+// cautionAboutTests says how far Muster is tested with a plan. That is a warning only if no test resembles the plan.
+func cautionAboutTests(results tested.Results, pl plan.Plan) caution {
+	sentence, isTested := results.Describe(tested.ClusterOf(pl))
+	c := caution{severity: audit.Info, text: strings.TrimSuffix(sentence, ".")}
+	if !isTested {
+		c.severity = audit.High
+	}
+	return c
+}
+
 // cautionsOf returns the cautions of an audit and its plan. Of those with the same severity, the later ones matter more. nodes is what
 // the nodes' logs have shown, by instance group.
 func cautionsOf(v verdict.Verdict, file plan.File, nodes map[string]cloudinit.Evidence) []caution {
 	p := file.Problem
-	all := []caution{{severity: audit.Info, text: strings.TrimSuffix(p.DescribeTesting(), ".")}}
+	all := []caution{cautionAboutTests(tested.Recorded(), file.Plan)}
 	for _, risk := range slices.Concat(file.Certificate.Excused, file.Certificate.Risks) {
 		if len(p.HostsUnknown) > 0 && risk == plan.HostsRisk(p.HostsUnknown) {
 			all = append(all, cautionAboutHosts(p.HostsUnknown, nodes, v.Input.APIError))

@@ -79,8 +79,8 @@ func wantInOrder(t *testing.T, text string, parts ...string) {
 
 func TestWhatTheOperatorConsentsToIsOnTheScreenWithThePrompt(t *testing.T) {
 	screen, above := showPrompt(t, proposalWithWarnings())
-	wantInOrder(t, screen, "PLAN gossip -> None", "The nodes' roles lose 2 IAM actions", "BEFORE YOU START", "Tested on an emulation",
-		"! There is no usable etcd backup", "m5.large -> t3.micro (MU705).",
+	wantInOrder(t, screen, "PLAN gossip -> None", "The nodes' roles lose 2 IAM actions", "BEFORE YOU START",
+		"! Untested: ", "! There is no usable etcd backup", "m5.large -> t3.micro (MU705).",
 		"! API downtime: about", "! Every pod restarts. Do not run kops update", "Type the cluster's name")
 	wantInOrder(t, above+" "+screen, "WARNINGS", "backups/etcd/events", "fix: find out why etcd-manager takes none", "--dry-run -v")
 	if n := strings.Count(above+screen, "MU752"); n != 1 {
@@ -99,7 +99,7 @@ func TestWarningsThatDoNotFitAreCountedAndStandAbove(t *testing.T) {
 	}
 	screen, above := showPrompt(t, p)
 	_, cautions, _ := strings.Cut(screen, "BEFORE YOU START")
-	hidden := risks - strings.Count(cautions, " begins ") + 1 // and how the migration was tested
+	hidden := risks - strings.Count(cautions, " begins ")
 	wantInOrder(t, screen, "PLAN gossip -> None", fmt.Sprintf("BEFORE YOU START - %d more warnings are above", hidden),
 		"no usable etcd backup", "t3.micro", "API downtime", "Every pod restarts", "Type the cluster's name")
 	for i := range risks {

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cli/question"
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -100,7 +101,7 @@ func (m *migration) endDryRun(file plan.File, deniedAccess, deniedReads []string
 func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) {
 	d, file, width := p.preview, p.preview.cfg.Plan, m.s.Width()
 	rows := screenRows - 2 // the question has an empty line above it
-	if !file.Problem.IsTestedWithKops() {
+	if usesTerraformOutsideAWS(file.Problem) {
 		rows -= 2 // for another question
 	}
 	screen := newPrompt(describePlan(file, width)+describeSideEffects(p.verdict, width), append(m.cautionsOfThisCall(p), cautionsOf(p.verdict, file, p.seen.Nodes)...), width, rows)
@@ -143,9 +144,14 @@ func (m *migration) cautionsOfThisCall(p proposal) (all []caution) {
 	return all
 }
 
+// usesTerraformOutsideAWS reports whether a migration is of the one kind that no test runs with the real kOps.
+func usesTerraformOutsideAWS(p plan.Problem) bool {
+	return p.Cloud != cluster.AWS && p.Via != plan.Kops
+}
+
 // askDespiteUntestedCloud reports whether the operator goes on, where no test runs the real kOps.
 func (m *migration) askDespiteUntestedCloud(ctx context.Context, p plan.Problem) (agreed bool, err error) {
-	if p.IsTestedWithKops() {
+	if !usesTerraformOutsideAWS(p) {
 		return true, nil
 	}
 	if agreed, err = question.Confirm(ctx, m.s, fmt.Sprintf("Migrate although Muster has never run with the real kOps and Terraform on %s?", p.Cloud)); !agreed && err == nil {

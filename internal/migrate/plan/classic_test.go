@@ -2,7 +2,6 @@ package plan
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -58,29 +57,5 @@ func TestAnEmptyClassicLoadBalancerDoesNotLimitTheRollback(t *testing.T) {
 func TestAPlanToHybridKeepsTheClassicLoadBalancer(t *testing.T) {
 	if steps := IDs(MustPlan(t, With(ClassicByKops(), func(p *Problem) { p.To = cluster.Hybrid })).Steps); slices.Contains(steps, StepDropClassic) {
 		t.Errorf("steps %v", steps)
-	}
-}
-
-func TestAPlanSaysTestedOnlyOfWhatAScenarioHas(t *testing.T) {
-	const realNodes, fakeNodes = "the real kOps and real nodes.", "the real kOps and fake nodes."
-	for name, tt := range map[string]struct {
-		p      *Problem
-		change func(*Problem)
-		want   string
-	}{
-		"Cilium":                   {Gossiping(3, 2), func(p *Problem) { p.Networking = "cilium" }, realNodes},
-		"kubenet":                  {Gossiping(3, 2), func(p *Problem) { p.Networking = "kubenet" }, realNodes},
-		"Calico":                   {Gossiping(3, 2), func(p *Problem) { p.Networking = "calico" }, fakeNodes},
-		"another provider":         {Gossiping(3, 2), func(p *Problem) { p.Networking = "amazonvpc" }, "real nodes, but not with the networking provider amazonvpc."},
-		"an internal NLB":          {Gossiping(3, 2), func(p *Problem) { p.InternalBalancer = true }, fakeNodes},
-		"a new load balancer":      {WithoutBalancer(3, 2), func(p *Problem) { p.CreateBalancer = true }, "real nodes, but not with --create-balancer."},
-		"Classic":                  {ClassicByKops(), func(*Problem) {}, realNodes},
-		"Classic, with Terraform":  {ClassicByKops(), func(p *Problem) { p.Via = Terraform }, "but not with a Classic Load Balancer."},
-		"Classic, with --to-kops":  {ClassicByKops(), func(p *Problem) { p.ToKops = kops.Release137 }, "but not with a Classic Load Balancer and kOps 1.37."},
-		"an empty leftover of one": {Gossiping(3, 2), func(p *Problem) { p.Starts[0].State.ClassicLBExists = true }, fakeNodes},
-	} {
-		if got := With(tt.p, tt.change).DescribeTesting(); !strings.HasSuffix(got, tt.want) {
-			t.Errorf("%s: %q does not end with %q", name, got, tt.want)
-		}
 	}
 }

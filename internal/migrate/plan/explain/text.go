@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/tested"
 )
 
 // Plan renders a plan for a terminal, the verdict first. It does not fold lines.
@@ -45,7 +46,8 @@ func Plan(f plan.File) string {
 		fmt.Fprintf(&b, "API downtime in step %d: %s.\n", d.Step, d.Description)
 	}
 	if p.Via != plan.Lab {
-		fmt.Fprintln(&b, p.DescribeTesting())
+		sentence, _ := tested.Recorded().Describe(tested.ClusterOf(f.Plan))
+		fmt.Fprintln(&b, sentence)
 	}
 	writeSection(&b, "RISKS", f.Certificate.Risks)
 	writeSection(&b, "ASSUMPTIONS", assumptions(f))

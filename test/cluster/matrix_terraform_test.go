@@ -1,0 +1,72 @@
+//go:build kops && full && matrix
+
+package cluster
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/testing/tofu"
+	"github.com/muster-dev/muster/test/matrix"
+)
+
+// These are the parts of a row with Terraform in which the operator does what docs/guides/terraform.md says.
+
+const terraformDir = "out/terraform"
+
+func (r row) terraformFlags() []string {
+	return []string{"--via", "terraform", "--target-dir", terraformDir, "--terraform", tofu.Path(os.Getenv("MUSTER_BIN"))}
+}
+
+// createWithTerraform creates the load balancer first, because kOps writes its DNS name into the files only once it exists.
+func (r row) createWithTerraform() {
+	environ, err := tofu.Environ(os.Getenv("MUSTER_BIN"), r.TempDir())
+	if err != nil {
+		r.Fatal(err)
+	}
+	for _, variable := range append(environ, "TF_CLI_ARGS=-no-color") {
+		name, value, _ := strings.Cut(variable, "=")
+		r.Setenv(name, value)
+	}
+	resource := map[matrix.Balancer]string{matrix.NLB: "aws_lb", matrix.Classic: "aws_elb"}[r.spec.Balancer]
+	r.generate(r.kopsBefore)
+	r.tofu("init")
+	r.tofu("apply", "-auto-approve", "-target="+resource+".api-"+strings.ReplaceAll(r.name, ".", "-"))
+	r.generate(r.kopsBefore)
+	r.tofu("apply", "-auto-approve")
+}
+
+// completeTerraformRollback removes what a rollback leaves, in two parts.
+func (r row) completeTerraformRollback() {
+	r.generate(r.kopsBefore)
+	targets := r.do(0, "terraform", "targets", "--target-dir", terraformDir, "--step", "restore-control-plane")
+	applied := r.tofu(append([]string{"apply", "-auto-approve"}, strings.Fields(targets)...)...) + r.tofu("apply", "-auto-approve")
+	if strings.Contains(applied, "# aws_launch_template.") { // as in the heading of a change
+		r.Errorf("OpenTofu has changed a launch template that the rollback had restored:\n%s", applied)
+	}
+	r.wantOutput(r.kopsBefore("rolling-update", "cluster", "--cloudonly"), "No rolling-update required")
+}
+
+// wantMigratedWithTerraform checks that the operator's pipeline has nothing left to do.
+func (r row) wantMigratedWithTerraform() {
+	r.do(0, "audit", "cluster", "--ready-for", "1.37")
+	r.generate(r.kops)
+	r.do(0, "patch", "terraform", terraformDir, "--yes")
+	r.tofu("plan", "-detailed-exitcode")
+	r.wantOutput(r.kops("rolling-update", "cluster", "--cloudonly"), "No rolling-update required")
+}
+
+func (r row) generate(kops func(...string) string) {
+	kops("update", "cluster", "--create-kube-config=false", "--target=terraform", "--out="+terraformDir)
+}
+
+// tofu runs a command of OpenTofu, which has to succeed.
+func (r row) tofu(args ...string) string {
+	r.Helper()
+	out, err := exec.CommandContext(r.Context(), tofu.Path(os.Getenv("MUSTER_BIN")), append([]string{"-chdir=" + terraformDir}, args...)...).CombinedOutput()
+	if err != nil {
+		r.Fatalf("tofu %s: %v\n%s", strings.Join(args, " "), err, out)
+	}
+	return string(out)
+}

@@ -1,0 +1,151 @@
+//go:build kops && full && matrix
+
+package cluster
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
+	"github.com/muster-dev/muster/test/matrix"
+	"github.com/muster-dev/muster/test/suite/migrated"
+)
+
+// TestMatrix runs the rows of package matrix that are on AWS.
+func TestMatrix(t *testing.T) {
+	for _, r := range matrix.Rows {
+		if r.Cloud == cluster.AWS {
+			t.Run(r.Name, func(t *testing.T) { createRow(t, r).rollBackAndMigrate() })
+		}
+	}
+}
+
+// A row is the cluster of a row of the matrix.
+type row struct {
+	*setup
+	spec matrix.Row
+}
+
+func createRow(t *testing.T, spec matrix.Row) row {
+	for variable, release := range map[string]string{"KOPS_BEFORE": spec.FirstKops, "KOPS": spec.LastKops} {
+		t.Setenv(variable, filepath.Join(fixture.Env(t, "KOPS_BINARIES"), "kops-"+release))
+	}
+	t.Setenv("GOGC", "400") // kOps and OpenTofu spend much of their time on garbage
+	// Terraform's names cannot begin with a digit, so kOps gives some of this cluster's a prefix.
+	r := row{emptyAccount(t, "1prod.k8s.local"), spec}
+	t.Chdir(r.dir)
+	flags := []string{"--node-count=2", "--image=" + r.copyUbuntuImage("20261201")}
+	if spec.ControlPlaneNodes > 1 {
+		flags = append(flags, "--zones=us-east-1c", "--control-plane-zones=us-east-1b,us-east-1c")
+	}
+	if spec.Balancer == matrix.Classic {
+		flags = append(flags, "--api-loadbalancer-class=classic")
+	}
+	if spec.Balancer == matrix.NoBalancer {
+		flags = append(flags, "--unset=spec.api.loadBalancer")
+	}
+	r.createSpec(append(flags, spec.Flags...)...)
+	if spec.Terraform {
+		r.createWithTerraform()
+	} else {
+		r.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
+	}
+	r.startCreated()
+	if n := len(r.living(cluster.RoleControlPlane)); n != spec.ControlPlaneNodes {
+		t.Fatalf("the cluster has %d control-plane nodes, want %d", n, spec.ControlPlaneNodes)
+	}
+	return r
+}
+
+// rollBackAndMigrate rolls back from the last step that allows it, and then migrates to the end.
+func (r row) rollBackAndMigrate() {
+	attached, paths := r.attachedBalancers(), r.bootPaths()
+	r.migrateUntil("scrub")
+	r.spec.WantPlan(r.T, r.store, r.name)
+	if now := r.attachedBalancers(); slices.ContainsFunc(attached, func(old string) bool { return !slices.Contains(now, old) }) {
+		r.Errorf("the control plane is behind %q, and not behind all of %q", now, attached)
+	}
+
+	before := instances(r.observe().Cloud)
+	r.wantExit(0, func() *command { return r.muster(nil, "rollback", "--yes") }, "Rolled back")
+	r.wantReplaced(before, cluster.RoleNode)
+	r.wantReplaced(before, cluster.RoleControlPlane)
+	if diff := cmp.Diff(paths, r.bootPaths()); diff != "" {
+		r.Errorf("how the instances find the API (-before +after the rollback):\n%s", diff)
+	}
+	if r.spec.Terraform {
+		r.completeTerraformRollback()
+	} else {
+		r.wantNothingToDo(r.kopsBefore)
+	}
+	if diff := cmp.Diff(attached, r.attachedBalancers()); diff != "" {
+		r.Errorf("the control plane's load balancers (-before +after the rollback):\n%s", diff)
+	}
+
+	before = instances(r.observe().Cloud)
+	r.migrateUntil("")
+	c := r.spec.WantPlan(r.T, r.store, r.name)
+	r.wantReplaced(before, cluster.RoleNode)
+	r.wantReplaced(before, cluster.RoleControlPlane)
+	r.nothingGossips()
+	r.wantNoClassicBalancer()
+	if r.spec.Terraform {
+		r.wantMigratedWithTerraform()
+	} else {
+		r.belongsToKops()
+	}
+	migrated.Print(c)
+}
+
+// bootPaths returns how the instances of each group find the API.
+func (r row) bootPaths() map[string][]string {
+	paths := map[string][]string{}
+	for _, g := range r.observe().Cloud.Groups {
+		for _, i := range g.Living() {
+			boot := kopstest.UserData(g, i)
+			paths[g.Name] = append(paths[g.Name], boot.KopsVersion+" "+string(bootconfig.Path(boot)))
+		}
+	}
+	return paths
+}
+
+// printedKopsCommands matches the commands with which the operator creates a load balancer.
+var printedKopsCommands = regexp.MustCompile(`\S*kops\S* edit cluster .*? --yes`)
+
+// migrateUntil runs muster migrate, and does what it asks for until it waits at a step; for "" until the end.
+func (r row) migrateUntil(step string) {
+	r.Helper()
+	flags := slices.Concat([]string{"--kops-before", os.Getenv("KOPS_BEFORE"), "--to-kops", r.spec.LastKops}, quickly)
+	if r.spec.Terraform {
+		flags = append(flags, r.terraformFlags()...)
+	}
+	if r.spec.Balancer == matrix.NoBalancer {
+		flags = append(flags, "--create-balancer")
+	}
+	for range strings.Fields(r.spec.Steps) {
+		c := r.muster(nil, append([]string{"migrate", "--yes"}, flags...)...)
+		code, output := c.wait(), strings.Join(strings.Fields(c.output()), " ")
+		switch flags = nil; { // the run remembers them
+		case code == 0 && step == "":
+			return
+		case code != 3:
+			r.Fatalf("muster migrate exits %d", code)
+		case strings.Contains(r.do(0, "status", "-o", "json"), `"id": "`+step+`"`):
+			return
+		case strings.Contains(output, "muster approve"):
+			r.do(0, "approve")
+		default:
+			r.paste(0, printedKopsCommands.FindString(output), `\S*kops`)
+		}
+	}
+	r.Fatal("muster migrate has stopped more often than its plan has steps")
+}

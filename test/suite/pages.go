@@ -1,0 +1,154 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/tested"
+	"github.com/muster-dev/muster/test/e2e"
+	"github.com/muster-dev/muster/test/matrix"
+)
+
+// A passage is a part of a page that is written from the results. It stands between the lines <!--NAME--> and <!--/NAME-->.
+type passage struct {
+	page, name string
+	text       func(tested.Results) string
+}
+
+var passages = []passage{
+	{"README.md", "tested", summarize},
+	{"docs/guides/clouds.md", "tested", tabulateClouds},
+	{"docs/tested.md", "matrix", tabulateMatrix},
+	{"docs/tested.md", "release-suite", tabulateReleaseSuite},
+}
+
+func writePages(results tested.Results) error {
+	for _, p := range passages {
+		old, err := os.ReadFile(p.page)
+		if err != nil {
+			return err
+		}
+		text, err := p.insert(string(old), results)
+		if err != nil {
+			return err
+		}
+		if err := replaceFile(p.page, text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// insert returns the text of a page with the passage written anew.
+func (p passage) insert(page string, results tested.Results) (string, error) {
+	begin, end := "<!--"+p.name+"-->\n", "<!--/"+p.name+"-->\n"
+	before, rest, _ := strings.Cut(page, begin)
+	_, after, found := strings.Cut(rest, end)
+	if !found {
+		return "", fmt.Errorf("%s lacks the lines %q and %q", p.page, begin, end)
+	}
+	return before + begin + p.text(results) + "\n" + end + after, nil
+}
+
+var cloudNames = map[cluster.Cloud]string{
+	cluster.AWS: "AWS", cluster.Azure: "Azure", cluster.DigitalOcean: "DigitalOcean", cluster.GCE: "GCE",
+	cluster.Hetzner: "Hetzner", cluster.OpenStack: "OpenStack", cluster.Scaleway: "Scaleway",
+}
+
+// distinct returns the values that a field has in the passing results that a filter accepts, sorted.
+func distinct(results tested.Results, accepts func(tested.Result) bool, field func(tested.Result) string) (values []string) {
+	for _, r := range results {
+		if r.IsPassing() && accepts(r) {
+			values = append(values, field(r))
+		}
+	}
+	slices.Sort(values)
+	return slices.Compact(values)
+}
+
+// summarize returns README's paragraph.
+func summarize(results tested.Results) string {
+	isRow := func(r tested.Result) bool { return r.Nodes == tested.FakeNodes }
+	return fmt.Sprintf("**Muster has not yet run in a real cloud account,** so try it on a copy of your cluster first. With the real kOps, it has\n"+
+		"[migrated and rolled back %s](docs/tested.md) of kOps %s, on %s.\n",
+		humanize.Count(len(distinct(results, isRow, func(r tested.Result) string { return r.Test })), "cluster"),
+		strings.Join(distinct(results, isRow, func(r tested.Result) string { return r.Cluster.FirstKops }), " and "),
+		humanize.Count(len(distinct(results, isRow, func(r tested.Result) string { return r.Cluster.Cloud })), "emulated cloud"))
+}
+
+func tabulateClouds(results tested.Results) string {
+	t := newTable("cloud", "with kOps", "with Terraform")
+	for _, cloud := range slices.Sorted(maps.Keys(cloudNames)) {
+		nodes := func(via plan.Executor) string {
+			kinds := distinct(results,
+				func(r tested.Result) bool {
+					return r.Cluster.Cloud == string(cloud) && r.Cluster.Executor == string(via)
+				},
+				func(r tested.Result) string { return r.Nodes })
+			if kinds == nil {
+				return "untested"
+			}
+			return strings.Join(kinds, " and ") + " nodes"
+		}
+		t.add(cloudNames[cloud], nodes(plan.Kops), nodes(plan.Terraform))
+	}
+	return t.String()
+}
+
+func tabulateMatrix(results tested.Results) string {
+	t := newTable("Cluster", "Control-plane nodes", "kOps", "Last pass")
+	for _, r := range slices.SortedFunc(slices.Values(matrix.Rows), compareRows) {
+		t.add(describeRow(r), strconv.Itoa(r.ControlPlaneNodes), r.FirstKops+" to "+r.LastKops, describeLastRun(results.Find(r.Name)))
+	}
+	return t.String()
+}
+
+func compareRows(a, b matrix.Row) int {
+	return cmp.Or(cmp.Compare(a.Cloud, b.Cloud), cmp.Compare(a.Name, b.Name))
+}
+
+func describeRow(r matrix.Row) string {
+	words := []string{cloudNames[r.Cloud], string(r.Balancer), r.With}
+	if r.Terraform {
+		words = slices.Insert(words, 1, "Terraform")
+	}
+	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), ", ")
+}
+
+func tabulateReleaseSuite(results tested.Results) string {
+	t := newTable("Scenario", "What happens", "Last pass")
+	for _, s := range e2e.ReleaseSuite {
+		t.add("`"+s.Name+"`", s.Description, describeLastRun(results.Find(s.Name)))
+	}
+	return t.String()
+}
+
+func describeLastRun(r tested.Result) string {
+	switch date, commit, _ := strings.Cut(r.FailedSince, " "); {
+	case r.FailedSince != "":
+		return fmt.Sprintf("**failed** on %s, `%s`", date, commit)
+	case r.Passed == "":
+		return "none"
+	}
+	return fmt.Sprintf("%s, `%s`", r.Passed, r.Commit)
+}
+
+// A table is a table in Markdown.
+type table struct{ strings.Builder }
+
+func newTable(headings ...string) *table {
+	t := new(table)
+	t.add(headings...)
+	t.WriteString(strings.Repeat("|---", len(headings)) + "|\n")
+	return t
+}
+
+func (t *table) add(cells ...string) { t.WriteString("| " + strings.Join(cells, " | ") + " |\n") }
