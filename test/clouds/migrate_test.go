@@ -28,9 +28,8 @@ func runRow(t *testing.T, r matrix.Row) {
 	n := r.ControlPlaneNodes
 	c := createCluster(t, r.Cloud, n, r.Flags...)
 	switch r.Cloud {
-	case cluster.Azure: // The rollback comes before the canary, which cannot return to gossip. Workers are replaced twice.
-		c.upgradeAsPrinted()
-		c.rollBackAndMigrate(atApproval, n, 2*workers+n)
+	case cluster.Azure:
+		c.migrateOnAzure(r)
 	case cluster.Hetzner: // kOps 1.35 marks each server that a rollback creates as outdated, and cannot launch a control-plane node.
 		c.rollBackAndMigrate(atApproval, 2*workers, workers+n)
 	case cluster.OpenStack: // Workers are replaced twice, and the rollback comes between the two.
@@ -47,9 +46,7 @@ func runRow(t *testing.T, r matrix.Row) {
 // numbers are of the machines replaced by the first two runs together, and by the last.
 func (c *testCluster) rollBackAndMigrate(turnAt string, thereAndBack, toTheEnd int) {
 	c.interrupt(c.migrate(), atUpdate, turnAt)
-	if running, _ := c.account.Machines(); thereAndBack > len(running)-workers { // otherwise it replaces no worker
-		c.interrupt(c.rollback(), atWorkerDeletion)
-	}
+	c.interrupt(c.rollback(), atWorkerDeletion)
 	c.complete(c.rollback())
 	c.wantReplaced(thereAndBack)
 	c.wantSettled(c.oldKops)
@@ -62,6 +59,22 @@ func (c *testCluster) rollBackAndMigrate(turnAt string, thereAndBack, toTheEnd i
 	if c.cloud == cluster.DigitalOcean || c.cloud == cluster.Hetzner || c.cloud == cluster.OpenStack {
 		c.muster(done, "audit", "cluster")
 	}
+}
+
+// migrateOnAzure rolls back only if the workers are in hybrid mode first, because they cannot return to gossip there.
+func (c *testCluster) migrateOnAzure(r matrix.Row) {
+	n := r.ControlPlaneNodes
+	c.upgradeAsPrinted()
+	if r.HybridFirst {
+		c.muster(done, "plan", "cluster", "--to=hybrid", "-o", "plan.yaml")
+		c.complete(append([]string{"reconcile"}, c.act("cluster", []string{"--plan=plan.yaml"})...))
+		c.rollBackAndMigrate(atNewControlPlaneNode, n+workers+2*(workers+1), workers+n)
+		return
+	}
+	c.wantText(c.muster(waits, c.migrate()...), "step 1 waits for approval", "no rollback afterwards")
+	c.wantText(c.complete(c.migrate()), "Ready for kOps 1.37")
+	c.wantReplaced(2 * (workers + n))
+	c.wantSettled(kops136)
 }
 
 // upgradeAsPrinted runs the commands of the blocker that asks for a control plane of kOps 1.36.

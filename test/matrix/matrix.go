@@ -21,14 +21,16 @@ import (
 type Row struct {
 	Name  string
 	Cloud cluster.Cloud
-	// FirstKops creates the cluster, and LastKops migrates it.
+	// FirstKops has last updated the cluster, and LastKops migrates it.
 	FirstKops, LastKops string
 	ControlPlaneNodes   int
 	// Balancer is what the API has before the migration. It is set only on AWS.
 	Balancer Balancer
 	// Terraform means that OpenTofu applies what kOps generates, and that Muster runs OpenTofu.
 	Terraform bool
-	// Flags are those of kops create cluster beyond the above, and With says in words what they add.
+	// HybridFirst means that an earlier run has migrated the workers to hybrid mode.
+	HybridFirst bool
+	// Flags are those of kops create cluster beyond the above, and With says in words what else is special.
 	Flags []string
 	With  string
 	// Steps are the IDs of the plan's steps. The row fails if Muster plans others.

@@ -60,7 +60,14 @@ var Rows = []Row{
 	},
 
 	// Muster first asks for a control plane of kOps 1.36. The test begins with kOps 1.35, and runs the commands that Muster prints.
-	{Name: "azure-single", Cloud: cluster.Azure, FirstKops: "1.36", LastKops: "1.36", ControlPlaneNodes: 1, Steps: workersTwice},
+	{
+		Name: "azure-ha", Cloud: cluster.Azure, FirstKops: "1.36", LastKops: "1.36", ControlPlaneNodes: 3, Steps: workersOnce,
+		HybridFirst: true, With: "hybrid workers",
+	},
+	{
+		Name: "azure-single", Cloud: cluster.Azure, FirstKops: "1.36", LastKops: "1.36", ControlPlaneNodes: 1, With: "no rollback is offered",
+		Steps: "prove canary roll-workers set-none update-workers canary roll-workers roll-control-plane remove-dns-controller",
+	},
 	{Name: "digitalocean-single", Cloud: cluster.DigitalOcean, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 1, Steps: workersOnce},
 	{Name: "digitalocean-ha", Cloud: cluster.DigitalOcean, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 3, Steps: workersOnce},
 	{Name: "gce-single", Cloud: cluster.GCE, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 1, Steps: workersOnce},

@@ -78,8 +78,8 @@ func distinct(results tested.Results, accepts func(tested.Result) bool, field fu
 func summarize(results tested.Results) string {
 	isRow := func(r tested.Result) bool { return r.Nodes == tested.FakeNodes }
 	return fmt.Sprintf("**Muster has not yet run in a real cloud account,** so try it on a copy of your cluster first. With the real kOps, it has\n"+
-		"[migrated and rolled back %s](docs/tested.md) of kOps %s, on %s.\n",
-		humanize.Count(len(distinct(results, isRow, func(r tested.Result) string { return r.Test })), "cluster"),
+		"[passed %s](docs/tested.md) from kOps %s, on %s.\n",
+		humanize.Count(len(distinct(results, isRow, func(r tested.Result) string { return r.Test })), "test migration"),
 		strings.Join(distinct(results, isRow, func(r tested.Result) string { return r.Cluster.FirstKops }), " and "),
 		humanize.Count(len(distinct(results, isRow, func(r tested.Result) string { return r.Cluster.Cloud })), "emulated cloud"))
 }

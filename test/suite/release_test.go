@@ -76,7 +76,7 @@ func TestTheMatrixRepeatsOnlyTheRowsThatHaveNotPassed(t *testing.T) {
 		t.Errorf("the result is %+v", got)
 	}
 	for page, text := range map[string]string{
-		"README.md":             "of kOps 1.35, on 1 emulated cloud.\n\n<!--/tested-->\nAfter.",
+		"README.md":             "from kOps 1.35, on 1 emulated cloud.\n\n<!--/tested-->\nAfter.",
 		"docs/guides/clouds.md": "| DigitalOcean | untested | untested |\n| GCE | fake nodes | untested |",
 		"docs/tested.md":        r.result(fails).Commit,
 	} {
