@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -30,10 +31,15 @@ type Balancer struct {
 // BalancerOf returns the API load balancer. It fails if its addresses were not all observed.
 func BalancerOf(seen *cloud.Observation) (Balancer, error) {
 	lb, ok := seen.APIBalancer()
+	var unread []string
 	for _, g := range seen.Gaps {
-		if g.What == "load balancers" || ok && g.What == "addresses" && g.Subject == lb.Name {
-			return Balancer{}, errors.New(g.String())
+		// The Classic Load Balancer that an NLB replaces has the same name, and its addresses are never known.
+		if g.What == cloud.GapLoadBalancers || ok && len(lb.Addresses) == 0 && g.What == cloud.GapAddresses && g.Subject == lb.Name {
+			unread = append(unread, g.String())
 		}
+	}
+	if unread != nil {
+		return Balancer{}, errors.New(strings.Join(unread, "; "))
 	}
 	if !ok {
 		return Balancer{}, fmt.Errorf("%s has no NLB yet; apply the NLB that kOps generated first, then run this command again", seen.Cluster)

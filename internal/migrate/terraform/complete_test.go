@@ -286,3 +286,20 @@ func TestAFileThatChangedMeanwhileIsNotOverwritten(t *testing.T) {
 		t.Error("some of it was written")
 	}
 }
+
+func TestAClassicLoadBalancerDoesNotHideTheAddressesOfTheNLBWithItsName(t *testing.T) {
+	const name = "api-atlas-k8s-local-afn08t"
+	addresses := []netip.Addr{netip.MustParseAddr("172.20.0.250")}
+	seen := &cloud.Observation{
+		LoadBalancers: []cloud.LoadBalancer{{Name: name, Class: "classic"}, {Name: name, Class: "network", Addresses: addresses}},
+		Gaps:          []cloud.Gap{{What: cloud.GapAddresses, Subject: name, Why: "a Classic Load Balancer has no fixed IP addresses"}},
+	}
+	if lb, err := BalancerOf(seen); err != nil || !slices.Equal(lb.Addresses, addresses) {
+		t.Errorf("got %v, %v; want %v", lb, err, addresses)
+	}
+	seen.LoadBalancers[1].Addresses = nil
+	seen.Gaps = append(seen.Gaps, cloud.Gap{What: cloud.GapAddresses, Subject: name, Why: "access denied"})
+	if _, err := BalancerOf(seen); err == nil || !strings.Contains(err.Error(), "access denied") {
+		t.Errorf("without the NLB's addresses, the error is %v", err)
+	}
+}
