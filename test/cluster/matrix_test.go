@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -29,6 +30,9 @@ func TestMatrix(t *testing.T) {
 	}
 }
 
+// pollInterval is how often Muster and the fake nodes read the cloud. Rows share the processors, and the emulator is slow.
+const pollInterval = 3 * time.Second
+
 // A row is the cluster of a row of the matrix.
 type row struct {
 	*setup
@@ -42,6 +46,7 @@ func createRow(t *testing.T, spec matrix.Row) row {
 	t.Setenv("GOGC", "400") // kOps and OpenTofu spend much of their time on garbage
 	// Terraform's names cannot begin with a digit, so kOps gives some of this cluster's a prefix.
 	r := row{emptyAccount(t, "1prod.k8s.local"), spec}
+	r.bootInterval = pollInterval
 	t.Chdir(r.dir)
 	flags := []string{"--node-count=2", "--image=" + r.copyUbuntuImage("20261201")}
 	if spec.ControlPlaneNodes > 1 {
@@ -70,13 +75,13 @@ func createRow(t *testing.T, spec matrix.Row) row {
 func (r row) rollBackAndMigrate() {
 	attached, paths := r.attachedBalancers(), r.bootPaths()
 	r.migrateUntil("scrub")
-	r.spec.WantPlan(r.T, r.store, r.name)
+	planned := r.spec.WantPlan(r.T, r.store, r.name)
 	if now := r.attachedBalancers(); slices.ContainsFunc(attached, func(old string) bool { return !slices.Contains(now, old) }) {
 		r.Errorf("the control plane is behind %q, and not behind all of %q", now, attached)
 	}
 
 	before := instances(r.observe().Cloud)
-	r.wantExit(0, func() *command { return r.muster(nil, "rollback", "--yes") }, "Rolled back")
+	rollback := r.wantExit(0, func() *command { return r.muster(nil, "rollback", "--yes") }, "Rolled back")
 	r.wantReplaced(before, cluster.RoleNode)
 	r.wantReplaced(before, cluster.RoleControlPlane)
 	if diff := cmp.Diff(paths, r.bootPaths()); diff != "" {
@@ -87,13 +92,18 @@ func (r row) rollBackAndMigrate() {
 	} else {
 		r.wantNothingToDo(r.kopsBefore)
 	}
-	if diff := cmp.Diff(attached, r.attachedBalancers()); diff != "" {
+	keepsBalancer := r.spec.Balancer == matrix.NoBalancer // the operator has created it, so the next plan lacks that step
+	if keepsBalancer {
+		r.wantOutput(rollback.output(), "Not removed, if the run created it: the load balancer")
+	} else if diff := cmp.Diff(attached, r.attachedBalancers()); diff != "" {
 		r.Errorf("the control plane's load balancers (-before +after the rollback):\n%s", diff)
 	}
 
 	before = instances(r.observe().Cloud)
 	r.migrateUntil("")
-	c := r.spec.WantPlan(r.T, r.store, r.name)
+	if !keepsBalancer {
+		r.spec.WantPlan(r.T, r.store, r.name)
+	}
 	r.wantReplaced(before, cluster.RoleNode)
 	r.wantReplaced(before, cluster.RoleControlPlane)
 	r.nothingGossips()
@@ -103,7 +113,7 @@ func (r row) rollBackAndMigrate() {
 	} else {
 		r.belongsToKops()
 	}
-	migrated.Print(c)
+	migrated.Print(planned)
 }
 
 // bootPaths returns how the instances of each group find the API.
@@ -124,7 +134,10 @@ var printedKopsCommands = regexp.MustCompile(`\S*kops\S* edit cluster .*? --yes`
 // migrateUntil runs muster migrate, and does what it asks for until it waits at a step; for "" until the end.
 func (r row) migrateUntil(step string) {
 	r.Helper()
-	flags := slices.Concat([]string{"--kops-before", os.Getenv("KOPS_BEFORE"), "--to-kops", r.spec.LastKops}, quickly)
+	flags := []string{
+		"--kops-before", os.Getenv("KOPS_BEFORE"), "--to-kops", r.spec.LastKops,
+		"--interval", pollInterval.String(), "--min-ready", "1s", "--post-drain-delay", "0s", // fake nodes are ready at once
+	}
 	if r.spec.Terraform {
 		flags = append(flags, r.terraformFlags()...)
 	}

@@ -52,6 +52,8 @@ type setup struct {
 	registry  *offline.Registry // nil with the fake kOps
 	// realAddons means that the test applies the add-ons with the real kOps.
 	realAddons bool
+	// bootInterval is [kopstest.Booter.Every].
+	bootInterval time.Duration
 }
 
 const (
@@ -92,7 +94,7 @@ func loadSetup(t *testing.T, sample string) *setup {
 // startNodes makes machines boot and kubelets work, until the test ends.
 func (s *setup) startNodes() {
 	s.Helper()
-	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.Typed, RealAddons: s.realAddons}
+	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.Typed, RealAddons: s.realAddons, Every: s.bootInterval}
 	ctx, stop := context.WithCancel(s.Context())
 	var running sync.WaitGroup
 	running.Go(func() { s.booter.Run(ctx) })
