@@ -33,13 +33,13 @@ func (r row) createWithTerraform() {
 	r.generate(r.kopsBefore)
 	r.tofu("init")
 	r.tofu("apply", "-auto-approve", "-target="+resource+".api-"+strings.ReplaceAll(r.name, ".", "-"))
-	r.generate(r.kopsBefore)
+	r.generateAndPatch(r.kopsBefore, r.spec.FirstKops)
 	r.tofu("apply", "-auto-approve")
 }
 
 // completeTerraformRollback removes what a rollback leaves, in two parts.
 func (r row) completeTerraformRollback() {
-	r.generate(r.kopsBefore)
+	r.generateAndPatch(r.kopsBefore, r.spec.FirstKops)
 	targets := r.do(0, "terraform", "targets", "--target-dir", terraformDir, "--step", "restore-control-plane")
 	applied := r.tofu(append([]string{"apply", "-auto-approve"}, strings.Fields(targets)...)...) + r.tofu("apply", "-auto-approve")
 	if strings.Contains(applied, "# aws_launch_template.") { // as in the heading of a change
@@ -51,14 +51,21 @@ func (r row) completeTerraformRollback() {
 // wantMigratedWithTerraform checks that the operator's pipeline has nothing left to do.
 func (r row) wantMigratedWithTerraform() {
 	r.do(0, "audit", "cluster", "--ready-for", "1.37")
-	r.generate(r.kops)
-	r.do(0, "patch", "terraform", terraformDir, "--yes")
+	r.generateAndPatch(r.kops, r.spec.LastKops)
 	r.tofu("plan", "-detailed-exitcode")
 	r.wantOutput(r.kops("rolling-update", "cluster", "--cloudonly"), "No rolling-update required")
 }
 
 func (r row) generate(kops func(...string) string) {
 	kops("update", "cluster", "--create-kube-config=false", "--target=terraform", "--out="+terraformDir)
+}
+
+// generateAndPatch also adds the load balancer's addresses, if a release is one that leaves them out.
+func (r row) generateAndPatch(kops func(...string) string, release string) {
+	r.generate(kops)
+	if release == "1.36" {
+		r.do(0, "patch", "terraform", terraformDir, "--yes")
+	}
 }
 
 // tofu runs a command of OpenTofu, which has to succeed.
