@@ -15,6 +15,9 @@ import (
 
 const terraformDir = "out/terraform"
 
+// needsPatch is the release of kOps that leaves the load balancer's addresses out of its files.
+const needsPatch = "1.36"
+
 func (r row) terraformFlags() []string {
 	return []string{"--via", "terraform", "--target-dir", terraformDir, "--terraform", tofu.Path(os.Getenv("MUSTER_BIN"))}
 }
@@ -29,10 +32,17 @@ func (r row) createWithTerraform() {
 		name, value, _ := strings.Cut(variable, "=")
 		r.Setenv(name, value)
 	}
-	resource := map[matrix.Balancer]string{matrix.NLB: "aws_lb", matrix.Classic: "aws_elb"}[r.spec.Balancer]
+	name := strings.ReplaceAll(r.name, ".", "-")
+	first := []string{"-target=aws_lb.api-" + name}
+	switch {
+	case r.spec.Balancer == matrix.Classic:
+		first = []string{"-target=aws_elb.api-" + name}
+	case r.spec.FirstKops == needsPatch: // and muster patch terraform needs an instance
+		first = append(first, "-target=aws_autoscaling_group.control-plane-us-east-1a-masters-"+name)
+	}
 	r.generate(r.kopsBefore)
 	r.tofu("init")
-	r.tofu("apply", "-auto-approve", "-target="+resource+".api-"+strings.ReplaceAll(r.name, ".", "-"))
+	r.tofu(append([]string{"apply", "-auto-approve"}, first...)...)
 	r.generateAndPatch(r.kopsBefore, r.spec.FirstKops)
 	r.tofu("apply", "-auto-approve")
 }
@@ -60,10 +70,10 @@ func (r row) generate(kops func(...string) string) {
 	kops("update", "cluster", "--create-kube-config=false", "--target=terraform", "--out="+terraformDir)
 }
 
-// generateAndPatch also adds the load balancer's addresses, if a release is one that leaves them out.
+// generateAndPatch also adds the load balancer's addresses, if the release needs that.
 func (r row) generateAndPatch(kops func(...string) string, release string) {
 	r.generate(kops)
-	if release == "1.36" {
+	if release == needsPatch {
 		r.do(0, "patch", "terraform", terraformDir, "--yes")
 	}
 }
