@@ -53,7 +53,7 @@ func emptyAccount(t *testing.T, name string) *setup {
 // createByKops has the previous kOps make a gossip cluster, with fields set in some groups, or in the cluster for "". Zones in flags are added to its own.
 func (s *setup) createByKops(fields map[string]string, flags ...string) {
 	s.Helper()
-	s.createSpec(flags...)
+	s.createSpec(append([]string{"--zones=us-east-1b"}, flags...)...)
 	for group, field := range fields {
 		if group == "" {
 			s.kopsBefore("edit", "cluster", "--set", field)
@@ -65,14 +65,14 @@ func (s *setup) createByKops(fields map[string]string, flags ...string) {
 	s.startCreated()
 }
 
-// createSpec has the previous kOps store the spec of a gossip cluster.
+// createSpec has the previous kOps store the spec of a gossip cluster in one zone, to which flags may add.
 func (s *setup) createSpec(flags ...string) {
 	s.Helper()
 	key := filepath.Join(s.TempDir(), "id.pub")
 	write(s.T, key, string(sshKey(s)))
 	const image = "ami-1e749f67" // one that the emulator knows
 	s.kopsBefore(append([]string{
-		"create", "cluster", "--name", s.name, "--cloud=aws", "--zones=us-east-1a,us-east-1b", "--dns=private", "--networking=cilium",
+		"create", "cluster", "--name", s.name, "--cloud=aws", "--zones=us-east-1a", "--dns=private", "--networking=cilium",
 		"--control-plane-zones=us-east-1a", "--control-plane-size=m5.large", "--node-count=4", "--node-size=m5.large",
 		"--kubernetes-version=1.34.2", "--image=" + image, "--ssh-public-key", key,
 	}, flags...)...)

@@ -37,8 +37,8 @@ func (r row) createWithTerraform() {
 	switch {
 	case r.spec.Balancer == matrix.Classic:
 		first = []string{"-target=aws_elb.api-" + name}
-	case r.spec.FirstKops == needsPatch: // and muster patch terraform needs an instance
-		first = append(first, "-target=aws_autoscaling_group.control-plane-us-east-1a-masters-"+name)
+	case r.spec.FirstKops == needsPatch: // and muster patch terraform finds it through the control plane's target group
+		first = []string{"-target=aws_lb_listener.api-" + name + "-443", "-target=aws_autoscaling_group.control-plane-us-east-1a-masters-" + name}
 	}
 	r.generate(r.kopsBefore)
 	r.tofu("init")

@@ -50,7 +50,7 @@ func createRow(t *testing.T, spec matrix.Row) row {
 	t.Chdir(r.dir)
 	flags := []string{"--node-count=2", "--image=" + r.copyUbuntuImage("20261201")}
 	if spec.ControlPlaneNodes > 1 {
-		flags = append(flags, "--zones=us-east-1c", "--control-plane-zones=us-east-1b,us-east-1c")
+		flags = append(flags, "--zones=us-east-1b,us-east-1c", "--control-plane-zones=us-east-1b,us-east-1c")
 	}
 	if spec.Balancer == matrix.Classic {
 		flags = append(flags, "--api-loadbalancer-class=classic")

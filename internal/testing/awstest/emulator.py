@@ -128,6 +128,7 @@ S3Response.key_response = alone
 
 
 QUESTION = re.compile(rb"(?:^|&)Action=(Describe|Get|List)")
+JSON_QUESTION = re.compile(r"\.(Describe|Get|List)")  # in the header X-Amz-Target, as SQS and EventBridge have it
 
 
 made = {}  # answers to changes, by the SDK's id of the call
@@ -149,10 +150,11 @@ def unchanged(app):
     in that."""
     @Request.application
     def serve(request):
-        scope = request.headers.get("Authorization", "").partition(",")[0]  # key, region and service
+        target = request.headers.get("X-Amz-Target", "")
+        scope = request.headers.get("Authorization", "").partition(",")[0] + target  # key, region, service and operation
         body = request.get_data()
         request.environ["wsgi.input"] = io.BytesIO(body)
-        if not QUESTION.search(body):
+        if not QUESTION.search(body) and not JSON_QUESTION.search(target):
             return change(once, app, request)
         with world:
             if (scope, body) not in answered:
