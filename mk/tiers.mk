@@ -85,6 +85,6 @@ full-run: ## run all five tiers in full, which takes many hours (root)
 # The same run in parts, as one line of make's arguments each. The nightly workflow has a job for each.
 parts: SCHEDULES = $(NIGHTLY)
 parts:
-	@printf '%s\n' 'samples test' test-engine test-kops 'matrix ROWS=.' test-binaries $(foreach s,$(call selected,.),'test-e2e E2E=^$s')
+	@printf '%s\n' 'samples test' test-engine test-kops 'matrix ROWS=.' 'previews test IN=test/previews' test-binaries $(foreach s,$(call selected,.),'test-e2e E2E=^$s')
 
 .PHONY: tiers test test-engine engine-migrations engine-race test-kops test-binaries test-e2e matrix release-suite bench full-run parts
