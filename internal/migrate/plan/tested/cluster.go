@@ -72,7 +72,7 @@ func (c Cluster) traits() (all []string) {
 	}
 	add(c.FirstKops != "", "kOps "+c.FirstKops)
 	add(c.FirstKops == "", "an unknown kOps version")
-	add(true, "--to-kops "+c.LastKops)
+	add(true, "a migration to kOps "+c.LastKops)
 	add(c.ControlPlane == "one", "one control-plane node")
 	add(c.ControlPlane != "one", "several control-plane nodes")
 	add(c.Networking != "", "the networking provider "+c.Networking)

@@ -46,7 +46,7 @@ func TestOnlyWhatHasPassedIsCalledTested(t *testing.T) {
 		"another order":              {Results{row}, with(func(c *Cluster) { c.Steps = "scrub set-none" }), untested},
 		"an older kOps":              {Results{row}, with(func(c *Cluster) { c.FirstKops = "1.34" }), "on fake nodes, but not with kOps 1.34."},
 		"an unknown kOps":            {Results{row}, with(func(c *Cluster) { c.FirstKops = "" }), "but not with an unknown kOps version."},
-		"a newer kOps":               {Results{row}, with(func(c *Cluster) { c.LastKops = "1.37" }), "but not with --to-kops 1.37."},
+		"a newer kOps":               {Results{row}, with(func(c *Cluster) { c.LastKops = "1.37" }), "but not with a migration to kOps 1.37."},
 		"three nodes":                {Results{row}, with(func(c *Cluster) { c.ControlPlane = "several" }), "but not with several control-plane nodes."},
 		"a boothook":                 {Results{row}, with(func(c *Cluster) { c.Boothook = "preserve-hosts" }), "but not with the step preserve-hosts."},
 		"two traits":                 {Results{row}, both, "but not with the networking provider calico or an internal load balancer."},
