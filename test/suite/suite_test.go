@@ -112,24 +112,27 @@ func TestOnlyABuildFromOtherProductCodeVoidsARun(t *testing.T) {
 	r.wantError(t.Context(), suite{}, "a", "built again")
 }
 
-// canceler cancels a context when a scenario prints.
+// canceler cancels a context when a scenario's server says that it is ready.
 type canceler struct{ cancel func() }
 
 func (c canceler) Write(p []byte) (int, error) {
-	if strings.HasPrefix(string(p), "the output of") {
+	if strings.Contains(string(p), "serving") {
 		c.cancel()
 	}
 	return len(p), nil
 }
 
-func TestAnInterruptedScenarioHasNotFailed(t *testing.T) {
+func TestAnInterruptEndsAScenarioWithItsServersAndIsNoFailure(t *testing.T) {
 	r := newRepository(t)
-	r.write("bin/a.sh", "for _ in $(seq 100); do sleep 0.1; done")
+	r.write("bin/a.sh", `sh -c 'trap "echo server >bin/ended; exit" INT; echo serving; for _ in $(seq 100); do sleep 0.1; done'`)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	_, err := suite{out: canceler{cancel}}.run(ctx, scenarios("a b"), 1)
 	if err == nil || r.read("bin/ran") != "a\n" || r.result("a").FailedSince != "" {
 		t.Errorf("the error is %v, %q ran, and the row is %v", err, r.read("bin/ran"), r.result("a"))
+	}
+	if r.read("bin/ended") == "" {
+		t.Error("the scenario's server was not interrupted")
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan/tested"
+	"github.com/muster-dev/muster/internal/migrate/subprocess"
 	"github.com/muster-dev/muster/test/matrix"
 	"github.com/muster-dev/muster/test/suite/migrated"
 )
@@ -83,15 +84,13 @@ func (t test) run(ctx context.Context, out io.Writer) (outcome, error) {
 	}
 	defer log.Close()
 
-	cmd := exec.CommandContext(ctx, filepath.Join(root, t.binary), "-test.v", "-test.timeout=4h", "-test.run="+t.pattern)
+	cmd := exec.Command(filepath.Join(root, t.binary), "-test.v", "-test.timeout=4h", "-test.run="+t.pattern)
 	cmd.Dir = t.dir
 	// A test that skips for a missing tool must not count as a pass.
 	cmd.Env = append(cmd.Environ(), "E2E="+exactly(t.name), "MUSTER_BIN="+filepath.Join(root, "bin"), "MUSTER_REQUIRE_ALL=1")
 	cmd.Stdout = io.MultiWriter(log, out)
 	cmd.Stderr = cmd.Stdout
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	cmd.WaitDelay = time.Minute
-	failure := cmd.Run()
+	failure := subprocess.Run(ctx, cmd, time.Minute) // An interrupt also ends the servers that the test has started.
 	switch {
 	case ctx.Err() != nil:
 		return outcome{}, fmt.Errorf("%s was interrupted", t.name)
