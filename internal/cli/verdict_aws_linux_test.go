@@ -5,6 +5,7 @@ package cli_test
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"net"
@@ -314,8 +315,7 @@ func TestAWSTheAdvisedExportDoesNotRunTheKopsInPath(t *testing.T) {
 	d := newSampleDesk(t, "gossip-1.35-classic-lb")
 	file := filepath.Join(t.TempDir(), "plan.yaml")
 	d.run("plan", "cluster", d.name, "--state", emulatedState, "-o", file)
-	kubeconfig := fmt.Appendf(nil, "clusters: [{name: c, cluster: {server: %q}}]\ncontexts: [{name: %s, context: {cluster: c}}]\n", unauthorized(t), d.name)
-	d.must(os.WriteFile(os.Getenv("KUBECONFIG"), kubeconfig, 0o600))
+	d.expireCredentials()
 	for _, args := range [][]string{{"migrate", d.name, "--dry-run"}, {"reconcile", "cluster", d.name, "--plan", file, "--yes"}} {
 		_, out := d.run(append(args, "--state", emulatedState)...)
 		want := cachedKops + "' export kubeconfig --name " + d.name + " --state " + emulatedState + " --admin"
@@ -323,6 +323,39 @@ func TestAWSTheAdvisedExportDoesNotRunTheKopsInPath(t *testing.T) {
 			t.Errorf("muster %s lacks %s:\n%s", args, want, out)
 		}
 	}
+}
+
+// The machine has only kOps 1.37. Muster has no checksum of kOps 1.35.99, so it accepts the mirror's.
+func TestAWSMigrateDownloadsTheKopsThatExportsAKubeconfig(t *testing.T) {
+	const version, kopsScript = "1.35.99", "#!/bin/sh\n[ $1 = version ] && echo 1.35.99 || echo $1 $2\n"
+	d := newSampleDesk(t, "gossip-1.35-classic-lb")
+	d.edit(store.Paths(d.name).KopsVersion(), `.+`, version)
+	d.must(os.Remove(filepath.Join(d.bin, cachedKops)))
+	d.expireCredentials()
+	mirror := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, ".sha256") {
+			fmt.Fprintf(w, "%x\n", sha256.Sum256([]byte(kopsScript)))
+		} else {
+			fmt.Fprint(w, kopsScript)
+		}
+	}))
+	defer mirror.Close()
+
+	args := []string{"migrate", d.name, "--state", emulatedState, "--dry-run", "--to-kops", "1.37", "--kops-mirror", mirror.URL}
+	if code, out := d.run(args...); code != cli.ExitUsage || !strings.Contains(out, "install kOps "+version) {
+		t.Errorf("without --download-kops, the exit code is %d:\n%s", code, out)
+	}
+	code, out := d.run(append(args, "--download-kops")...)
+	_, export, _ := strings.Cut(out, "run: ")
+	if ran, err := exec.CommandContext(t.Context(), "sh", "-c", export).Output(); code != cli.ExitUsage || string(ran) != "export kubeconfig\n" {
+		t.Errorf("the exit code is %d, and the advised command prints %q, %v:\n%s", code, ran, err, out)
+	}
+}
+
+// expireCredentials makes the default kubeconfig one whose credentials the API server rejects.
+func (d *sampleDesk) expireCredentials() {
+	kubeconfig := fmt.Appendf(nil, "clusters: [{name: c, cluster: {server: %q}}]\ncontexts: [{name: %s, context: {cluster: c}}]\n", unauthorized(d.t), d.name)
+	d.must(os.WriteFile(os.Getenv("KUBECONFIG"), kubeconfig, 0o600))
 }
 
 // unauthorized returns the URL of an API server that rejects all credentials.

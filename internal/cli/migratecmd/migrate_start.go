@@ -37,10 +37,13 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 		return err
 	}
 	v, err := m.check(ctx, seen)
+	if err == nil && v.IsUnknown() && v.ExportLacksKops {
+		v, err = m.checkWithDownloadedKops(ctx, seen, v)
+	}
 	switch {
 	case err != nil:
 		return err
-	case len(v.Unread) > 0 && len(v.Blockers) == 0: // no answer and no binary would help
+	case v.IsUnknown(): // no answer would help
 		return m.refuse(v)
 	case !v.Report.NeedsMigration && (len(v.Plan.Steps) == 0 || hasMigratedToNone(last)):
 		m.printDone(ctx, v, last)
@@ -146,6 +149,16 @@ func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict
 		err = console.UsageError{Err: v.PlanErr}
 	}
 	return v, err
+}
+
+// checkWithDownloadedKops offers to download what the migration needs, and checks again, so that the advice names a kOps that can
+// export a kubeconfig. Without a download, it returns v.
+func (m *migration) checkWithDownloadedKops(ctx context.Context, seen *observe.Cluster, v verdict.Verdict) (verdict.Verdict, error) {
+	missing, err := m.findKops(ctx, m.s, localFlags{}, kopsToStart(v.Problem.Release(), seen.Version)...)
+	if err != nil || len(missing) > 0 {
+		return v, err
+	}
+	return m.check(ctx, seen)
 }
 
 // refuse prints why the migration cannot start, and returns the error for that.

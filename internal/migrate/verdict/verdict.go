@@ -71,6 +71,8 @@ type Verdict struct {
 	Unread []string
 	// API is the context that was tried. Unless it was used, its Err says why not.
 	API preflight.API
+	// ExportLacksKops is set if that context does not work, and this machine has no kOps that can export another.
+	ExportLacksKops bool
 
 	// KopsPreview and Shown are nil unless [Verdict.AskKops] had a plan via kOps previewed. A run holds its updates to Shown.
 	KopsPreview *preview.Summary
@@ -87,6 +89,9 @@ type Verdict struct {
 func (v Verdict) CanStart() bool {
 	return len(v.Plan.Steps) > 0 && v.PlanErr == nil && len(v.Blockers)+len(v.Unread) == 0 && v.Report.Run == nil && !v.Report.ByHand
 }
+
+// IsUnknown reports whether no blocker was found, but one may be hidden in what could not be read.
+func (v Verdict) IsUnknown() bool { return len(v.Unread) > 0 && len(v.Blockers) == 0 }
 
 // IsUsageError reports whether no plan was made because of something that the operator has passed.
 func (v Verdict) IsUsageError() bool { return errors.Is(v.PlanErr, cloud.ErrUsage) }
@@ -127,6 +132,7 @@ func Of(ctx context.Context, seen *observe.Cluster, o Options) (v Verdict, err e
 	if v.Input, v.API, err = inspect(ctx, seen, o); err != nil {
 		return v, err
 	}
+	v.ExportLacksKops = v.API.Err != nil && exportOf(v.Input, o).MissingKops != ""
 	if o.Amend != nil {
 		if err := o.Amend(&v.Input); err != nil {
 			return v, err
