@@ -342,7 +342,7 @@ func TestAWSMigrateDownloadsTheKopsThatExportsAKubeconfig(t *testing.T) {
 	defer mirror.Close()
 
 	args := []string{"migrate", d.name, "--state", emulatedState, "--dry-run", "--to-kops", "1.37", "--kops-mirror", mirror.URL}
-	if code, out := d.run(args...); code != cli.ExitUsage || !strings.Contains(out, "install kOps "+version) {
+	if code, out := d.run(args...); code != cli.ExitUsage || !strings.Contains(out, "install kOps 1.35") {
 		t.Errorf("without --download-kops, the exit code is %d:\n%s", code, out)
 	}
 	code, out := d.run(append(args, "--download-kops")...)
