@@ -3,8 +3,10 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/testing/tofu"
@@ -33,18 +35,31 @@ func (r row) createWithTerraform() {
 		r.Setenv(name, value)
 	}
 	name := strings.ReplaceAll(r.name, ".", "-")
-	first := []string{"-target=aws_lb.api-" + name}
-	switch {
-	case r.spec.Balancer == matrix.Classic:
-		first = []string{"-target=aws_elb.api-" + name}
-	case r.spec.FirstKops == needsPatch: // and muster patch terraform finds it through the control plane's target group
-		first = []string{"-target=aws_lb_listener.api-" + name + "-443", "-target=aws_autoscaling_group.control-plane-us-east-1a-masters-" + name}
+	balancer := "-target=aws_lb.api-" + name
+	if r.spec.Balancer == matrix.Classic {
+		balancer = "-target=aws_elb.api-" + name
 	}
 	r.generate(r.kopsBefore)
 	r.tofu("init")
-	r.tofu(append([]string{"apply", "-auto-approve"}, first...)...)
+	r.tofu(append([]string{"apply", "-auto-approve", balancer}, r.volumeTargets()...)...)
+	if r.spec.FirstKops == needsPatch { // muster patch terraform finds the load balancer through the control plane's target group.
+		r.tofu("apply", "-auto-approve", "-target=aws_lb_listener.api-"+name+"-443", "-target=aws_autoscaling_group.control-plane-us-east-1a-masters-"+name)
+	}
 	r.generateAndPatch(r.kopsBefore, r.spec.FirstKops)
 	r.tofu("apply", "-auto-approve")
+}
+
+// volumeTargets returns the flags that select etcd's volumes. They are created before the control plane, because an emulated node
+// attaches a volume at once, while OpenTofu still waits for it to become available.
+func (r row) volumeTargets() (flags []string) {
+	text, err := os.ReadFile(terraformDir + "/kubernetes.tf")
+	if err != nil {
+		r.Fatal(err)
+	}
+	for _, match := range regexp.MustCompile(`resource "(aws_ebs_volume)" "(.+)"`).FindAllSubmatch(text, -1) {
+		flags = append(flags, fmt.Sprintf("-target=%s.%s", match[1], match[2]))
+	}
+	return flags
 }
 
 // completeTerraformRollback removes what a rollback leaves, in two parts.
