@@ -68,19 +68,19 @@ var Rows = []Row{
 		Name: "azure-single", Cloud: cluster.Azure, FirstKops: "1.36", LastKops: "1.36", ControlPlaneNodes: 1, With: "no rollback is offered",
 		Steps: "prove canary roll-workers set-none update-workers canary roll-workers roll-control-plane remove-dns-controller",
 	},
-	{Name: "digitalocean-single", Cloud: cluster.DigitalOcean, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 1, Steps: workersOnce},
 	{Name: "digitalocean-ha", Cloud: cluster.DigitalOcean, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 3, Steps: workersOnce},
-	{Name: "gce-single", Cloud: cluster.GCE, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 1, Steps: workersOnce},
 	{Name: "gce-ha", Cloud: cluster.GCE, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 3, Steps: workersOnce},
-	{Name: "hetzner-single", Cloud: cluster.Hetzner, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 1, Steps: workersOnce},
 	{Name: "hetzner-ha", Cloud: cluster.Hetzner, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 3, Steps: workersOnce},
-	{Name: "openstack-single", Cloud: cluster.OpenStack, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 1, Steps: workersTwice},
 	{
 		Name: "openstack-ha", Cloud: cluster.OpenStack, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 3, Steps: workersTwice,
 		Flags: []string{"--api-loadbalancer-type=public", "--os-octavia", "--topology=private"}, With: "Octavia",
 	},
-	{Name: "scaleway-single", Cloud: cluster.Scaleway, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 1, Steps: workersOnce},
 	{Name: "scaleway-ha", Cloud: cluster.Scaleway, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 3, Steps: workersOnce},
+	{Name: "digitalocean-single", Cloud: cluster.DigitalOcean, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 1, Steps: workersOnce},
+	{Name: "gce-single", Cloud: cluster.GCE, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 1, Steps: workersOnce},
+	{Name: "hetzner-single", Cloud: cluster.Hetzner, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 1, Steps: workersOnce},
+	{Name: "openstack-single", Cloud: cluster.OpenStack, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 1, Steps: workersTwice},
+	{Name: "scaleway-single", Cloud: cluster.Scaleway, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 1, Steps: workersOnce},
 }
 
 // The steps outside AWS, by how often they replace each worker.

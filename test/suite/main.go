@@ -47,7 +47,7 @@ func main() {
 
 // rowsAtOnce is more than two cores can run, since a row waits for much of its time. Real nodes have limits on latency, so a scenario
 // runs alone.
-const rowsAtOnce = 3
+const rowsAtOnce = 4
 
 func dispatch(ctx context.Context, s suite, args []string) (passed bool, err error) {
 	if len(args) > 0 {
