@@ -82,13 +82,20 @@ func (r Record) Unseen(changes []drift.Change, precision Precision) (unseen []dr
 		anyContents := precision == AnyBootContents && !kops.CanLeaveAlone(c.Resource.Type) && c.Resource.Type != kops.IAMRolePolicyTask
 		switch {
 		case c.Effect == drift.Neutral, c.Effect == drift.Doubtful:
-		case r.has(checksum(c.Resource, string(preview.Create))): // whatever made it since, kOps now completes it
+		case r.hasCreationOf(c.Resource): // whatever made it since, kOps now completes it
+		case r.hasCreationOf(c.MayDelete(changes)...): // a rollback deletes what the migration has created
 		case r.has(checksum(c.Resource, subject(c))) && (anyContents || len(slices.DeleteFunc(c.Values(), isShown)) == 0):
 		default:
 			unseen = append(unseen, c.Without(func(line string) bool { return isShown(preview.Item{Value: line}) }))
 		}
 	}
 	return unseen
+}
+
+// hasCreationOf reports whether the creation of each of some resources was shown. It is false for none.
+func (r Record) hasCreationOf(resources ...preview.Resource) bool {
+	isUnseen := func(resource preview.Resource) bool { return !r.has(checksum(resource, string(preview.Create))) }
+	return len(resources) > 0 && !slices.ContainsFunc(resources, isUnseen)
 }
 
 func (r Record) has(checksum string) bool {

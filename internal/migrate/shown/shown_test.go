@@ -66,3 +66,39 @@ func TestOnlyValuesThatNoPreviewHadAreUnseen(t *testing.T) {
 		t.Errorf("the record is %s, %v", stored, err)
 	}
 }
+
+// The names are as kOps 1.35.1 and 1.36.2 print them. Only kOps 1.36 opens the ports 4005 and 4006.
+func TestARollbackOnOpenStackDeletesOnlyTheRulesThatTheMigrationHasCreated(t *testing.T) {
+	const (
+		ofMigration = "IPv4-ingress-tcp-from-masters.a-to-masters.a-4005-4006"
+		deletion    = "port=4005-4006 protocol=tcp ip= securitygroup=masters.a"
+	)
+	var r Record
+	for _, name := range []string{ofMigration, "IPv4-ingress-tcp-from-masters.a-to-10.0.0.0/8-3988-3988", "IPv4-egress-AllProtos-from-nodes.a-to-ANY-0-0"} {
+		r.Add(changes(preview.Resource{Action: preview.Create, Type: "SecurityGroupRule", Name: name}), nil)
+	}
+	for name, tt := range map[string]struct {
+		deletion string
+		rules    []string
+		unseen   bool
+	}{
+		"a range of ports":           {deletion, []string{ofMigration}, false},
+		"one port and a CIDR":        {"port=3988 protocol=tcp ip=10.0.0.0/8 securitygroup=masters.a", []string{"IPv4-ingress-tcp-from-masters.a-to-10.0.0.0/8-3988-3988"}, false},
+		"all traffic":                {"protocol=tcp ip= securitygroup=nodes.a", []string{"IPv4-egress-AllProtos-from-nodes.a-to-ANY-0-0"}, false},
+		"no rule to tell by":         {deletion, nil, true},
+		"another protocol":           {deletion, []string{"IPv4-ingress-udp-from-masters.a-to-masters.a-4005-4006"}, true},
+		"a similar rule, made since": {deletion, []string{ofMigration, "IPv4-ingress-tcp-from-masters.a-to-nodes.a-4005-4006"}, true},
+		"other ports":                {"port=4005 protocol=tcp ip= securitygroup=masters.a", []string{ofMigration}, true},
+		"another CIDR":               {"port=4005-4006 protocol=tcp ip=10.0.0.0/8 securitygroup=masters.a", []string{ofMigration}, true},
+		"another security group":     {"port=4005-4006 protocol=tcp ip= securitygroup=nodes.a", []string{ofMigration}, true},
+	} {
+		resources := []preview.Resource{{Action: preview.Delete, Type: "SecurityGroupRule", Name: tt.deletion}}
+		for _, rule := range tt.rules {
+			resources = append(resources, modify("SecurityGroupRule", rule, preview.Field{Name: "Delete", Old: "false", New: "true"}))
+		}
+		unseen := r.Unseen(changes(resources...), AnyBootContents)
+		if got := len(unseen) > 0; got != tt.unseen || got && unseen[0].Resource.Name != tt.deletion {
+			t.Errorf("%s: the unseen changes are %v", name, unseen)
+		}
+	}
+}

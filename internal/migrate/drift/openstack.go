@@ -1,0 +1,31 @@
+package drift
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/migrate/preview"
+)
+
+// deletedRule is how kOps names a rule that it deletes on OpenStack. It leaves out the rule's direction and the group that it admits, and
+// calls every protocol tcp (v1.35.1:upup/pkg/fi/cloudup/openstacktasks/securitygrouprule.go:291).
+var deletedRule = regexp.MustCompile(`^(?:port=(\d+)(?:-(\d+))? )?protocol=tcp ip=(\S*) securitygroup=(\S+)$`)
+
+// MayDelete returns the rules that a deletion on OpenStack may be about, under the names that they had when they were created. kOps lists
+// such a rule a second time among all the changes of the same preview, because its field Delete becomes true.
+func (c Change) MayDelete(all []Change) (rules []preview.Resource) {
+	parts := deletedRule.FindStringSubmatch(c.Resource.Name)
+	if c.Resource.Action != preview.Delete || c.Resource.Type != ruleTask || parts == nil {
+		return nil
+	}
+	firstPort, lastPort, cidr, group := cmp.Or(parts[1], "0"), cmp.Or(parts[2], parts[1], "0"), parts[3], parts[4]
+	for _, other := range all {
+		r := other.Resource
+		if r.Type == ruleTask && other.Field.Name == "Delete" && other.Field.New == "true" &&
+			strings.Contains(r.Name, "-from-"+group+"-to-") && strings.HasSuffix(r.Name, cidr+"-"+firstPort+"-"+lastPort) {
+			rules = append(rules, r)
+		}
+	}
+	return rules
+}
