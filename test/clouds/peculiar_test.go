@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/test/clouds/mock"
 )
 
@@ -94,6 +95,19 @@ func TestKopsListsAnOpenStackControlPlaneThatStillGossips(t *testing.T) {
 	c := createCluster(t, cluster.OpenStack, 1)
 	c.interrupt(c.migrate(), `waits for approval: replace the only control-plane node`)
 	c.wantText(oneLine(c.kops(kops136, "rolling-update", "cluster")), "control-plane-nova NeedsUpdate", "nodes-nova Ready")
+}
+
+// The runs of releases before 02d3878 have no shown.json.
+func TestARunOnOpenStackIsRolledBackWithoutARecordOfItsPreviews(t *testing.T) {
+	c := createCluster(t, cluster.OpenStack, 1)
+	c.interrupt(c.migrate(), atApproval)
+	records := c.objectsWith(`"checksums"`)
+	if len(records) != 1 {
+		t.Fatalf("the records are %q, want only shown.json", records)
+	}
+	c.must(c.account.Store.Delete(c.Context(), records[0], store.Any))
+	c.complete(c.rollback())
+	c.wantSettled(kops135)
 }
 
 func TestDigitalOceansDowntimeIncludesItsHealthChecks(t *testing.T) {

@@ -2,6 +2,7 @@ package drift
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"strings"
 
@@ -28,4 +29,10 @@ func (c Change) MayDelete(all []Change) (rules []preview.Resource) {
 		}
 	}
 	return rules
+}
+
+// isOnlyLeasesRule reports whether some rules are just the one that kOps 1.36 adds on OpenStack for the etcd cluster for Leases, even if
+// there is none (v1.36.2:pkg/model/openstackmodel/firewall.go:225). A rollback with an earlier kOps deletes it again.
+func (c Cluster) isOnlyLeasesRule(rules []preview.Resource) bool {
+	return len(rules) == 1 && rules[0].Name == fmt.Sprintf("IPv4-ingress-tcp-from-masters.%[1]s-to-masters.%[1]s-4005-4006", c.Name)
 }

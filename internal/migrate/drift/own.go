@@ -16,10 +16,13 @@ import (
 // writes a new version for another reason.
 func (c Cluster) Unexpected(migration preview.Result) (unexpected []Change) {
 	newBalancer := slices.ContainsFunc(migration.Resources, func(r preview.Resource) bool { return r.Action == preview.Create && r.Type == kops.NetworkBalancerTask })
-	for _, change := range c.Changes(migration) {
+	all := c.Changes(migration)
+	for _, change := range all {
 		switch r, f := change.Resource, change.Field; {
 		case f.Unreadable, change.AddonEdit != nil:
-		case !change.Blocks(), change.Effect == Unclassified, f.Text != nil, slices.Contains(balancerTasks, r.Type), closesGossipPorts(change):
+		case !change.Blocks(), change.Effect == Unclassified, f.Text != nil, slices.Contains(balancerTasks, r.Type):
+			continue
+		case closesGossipPorts(change), c.isOnlyLeasesRule(change.MayDelete(all)):
 			continue
 		case r.Action == preview.Create:
 			// An NLB keeps the clients' addresses, so the control plane has to admit them.

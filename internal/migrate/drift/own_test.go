@@ -20,6 +20,23 @@ func TestWhatEveryMigrationChangesIsExpected(t *testing.T) {
 	}
 }
 
+func TestARollbackOnOpenStackIsExpectedToDeleteTheRuleOfKops136(t *testing.T) {
+	deletion := preview.Result{Resources: []preview.Resource{
+		{Action: preview.Delete, Type: ruleTask, Name: "port=4005-4006 protocol=tcp ip= securitygroup=masters.a.k8s.local"},
+	}}
+	admitting := func(group string) preview.Result {
+		return listed(t, "modify", "SecurityGroupRule/IPv4-ingress-tcp-from-masters.a.k8s.local-to-"+group+".a.k8s.local-4005-4006", "Delete| false -> true")
+	}
+	if got := testCluster(t).Unexpected(together(deletion, admitting("masters"))); len(got) > 0 {
+		t.Errorf("got %v", got)
+	}
+	for _, byHand := range []preview.Result{admitting("nodes"), together(admitting("masters"), admitting("nodes"))} {
+		if got := testCluster(t).Unexpected(together(deletion, byHand)); len(got) != 1 {
+			t.Errorf("got %v, want the deletion of the rule that was added by hand", got)
+		}
+	}
+}
+
 func TestAChangeThatTheBaselineLacksIsTheMigrations(t *testing.T) {
 	c := testCluster(t)
 	smaller := listed(t, "modify", nodesGroup, "MaxSize| 6 -> 3")
