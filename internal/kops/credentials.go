@@ -1,5 +1,8 @@
 package kops
 
+// A CredentialChange is what an update does to one of the [CredentialVariables]. Both values are secret, and empty for a variable that is not set.
+type CredentialChange struct{ Variable, Old, New string }
+
 // CredentialVariables are the environment variables with a login that each update copies into the control plane's static pods, add-ons
 // and user data, whichever cloud the cluster is on (v1.36.2:util/pkg/env/standard.go, BuildSystemComponentEnvVars).
 func CredentialVariables(getenv func(string) string) []string {

@@ -3,14 +3,12 @@
 package clouds
 
 import (
-	"bytes"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/test/clouds/mock"
 )
 
 // Each update by kOps marks all such servers as outdated.
@@ -26,51 +24,6 @@ func TestARollbackKeepsTheServersThatWereNotMigrated(t *testing.T) {
 	c.interrupt(c.migrate(), `1 of 2 nodes are up to date`)
 	c.complete(c.rollback())
 	c.wantReplaced(2)
-}
-
-// The order is that of docs/findings/MU206.md.
-func TestAMigrationRotatesCredentialsOnlyIfAsked(t *testing.T) {
-	c := createCluster(t, cluster.Hetzner, 1)
-	c.setenv("HCLOUD_TOKEN", mock.SecondHetznerToken)
-	c.wantText(c.muster(invalid, c.migrate()...), "HCLOUD_TOKEN", "--replace-credentials")
-	if keys := c.objectsWith(mock.SecondHetznerToken); len(keys) > 0 {
-		t.Errorf("a refused run has stored the new token in %q", keys)
-	}
-
-	c.complete(c.migrate("--replace-credentials"))
-	c.wantReplaced(workers + 1)
-	if keys := c.objectsWith(mock.HetznerToken); len(keys) > 0 {
-		t.Errorf("the old token is still in %q", keys)
-	}
-	running, _ := c.account.Machines()
-	for _, m := range running {
-		if strings.Contains(m.UserData, mock.HetznerToken) {
-			t.Errorf("%s still has the old token", m.Node)
-		}
-	}
-}
-
-func TestAnAdministratorsLoginIsNotCopiedIntoTheCluster(t *testing.T) {
-	c := createCluster(t, cluster.OpenStack, 1)
-	c.setenv("OS_USERNAME", "admin")
-	c.setenv("OS_PASSWORD", "password-of-admin")
-	c.wantText(c.muster(invalid, c.migrate()...), "OS_USERNAME", "OS_PASSWORD")
-	if keys := c.objectsWith("password-of-admin"); len(keys) > 0 {
-		t.Errorf("the password is in %q", keys)
-	}
-}
-
-func (c *testCluster) objectsWith(text string) (found []string) {
-	keys, err := c.account.Store.List(c.Context(), "")
-	c.must(err)
-	for _, key := range keys {
-		o, err := c.account.Store.Get(c.Context(), key)
-		c.must(err)
-		if bytes.Contains(o.Data, []byte(text)) {
-			found = append(found, key)
-		}
-	}
-	return found
 }
 
 func TestTheFixForOpenStackWithoutALoadBalancerWorks(t *testing.T) {

@@ -86,6 +86,9 @@ func (m *migration) proposeOrAsk(ctx context.Context, seen *observe.Cluster, v v
 		if m.flags.KopsBefore != "" {
 			p.OldKops, _, _ = runner.BackendsOf(ctx).Kops(ctx, m.flags.KopsBefore, m.State) // a run reports a binary that does not work
 		}
+		if m.replaceCredentials {
+			p.NewCredentials = runner.BackendsOf(ctx).Getenv
+		}
 		v.AddDriftOfFixes(ctx, seen, p, m.accepted)
 		return m.askOrRefuse(ctx, v)
 	}

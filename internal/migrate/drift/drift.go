@@ -28,6 +28,8 @@ type Cluster struct {
 	Edited bool
 	// Addons are those that the cluster's API has shown; usually all.
 	Addons []addondiff.Addon
+	// Credentials are those that the operator has asked to replace.
+	Credentials []kops.CredentialChange
 }
 
 // judge classifies the changes of one preview.
@@ -110,7 +112,7 @@ func (j judge) modification(r preview.Resource, f preview.Field) (Effect, string
 	case isPolicy(f):
 		return j.policyEdit(r, f)
 	case f.Text != nil:
-		return j.textEdit(r, f)
+		return j.textEditWithCredentials(r, f)
 	}
 	effect := valueEffect(f)
 	verb := verbs[effect]

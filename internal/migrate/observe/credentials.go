@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
@@ -12,9 +11,9 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// ChangedCredentials names the variables of [kops.CredentialVariables] that an update from this environment would add to the cluster, change
+// ChangedCredentials returns the credentials that an update from this environment would add to the cluster, change
 // or remove. A static pod of etcd-manager shows those of the last update.
-func (c *Cluster) ChangedCredentials(ctx context.Context, getenv func(string) string) ([]string, error) {
+func (c *Cluster) ChangedCredentials(ctx context.Context, getenv func(string) string) ([]kops.CredentialChange, error) {
 	for _, g := range c.Spec.GroupsOf(cluster.RoleControlPlane) {
 		key := store.Paths(c.Spec.Name).EtcdManifest("main", g.Name)
 		manifest, err := c.store.Get(ctx, key)
@@ -30,7 +29,7 @@ func (c *Cluster) ChangedCredentials(ctx context.Context, getenv func(string) st
 }
 
 // changedCredentials finds none if the manifest is no pod, and so not what kOps wrote.
-func changedCredentials(pod []byte, getenv func(string) string) []string {
+func changedCredentials(pod []byte, getenv func(string) string) (changes []kops.CredentialChange) {
 	var parsed struct {
 		Spec struct {
 			Containers []struct {
@@ -47,5 +46,10 @@ func changedCredentials(pod []byte, getenv func(string) string) []string {
 			stored[variable.Name] = variable.Value
 		}
 	}
-	return slices.DeleteFunc(kops.CredentialVariables(getenv), func(name string) bool { return getenv(name) == stored[name] })
+	for _, name := range kops.CredentialVariables(getenv) {
+		if getenv(name) != stored[name] {
+			changes = append(changes, kops.CredentialChange{Variable: name, Old: stored[name], New: getenv(name)})
+		}
+	}
+	return changes
 }

@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // checkCredentials refuses a run whose kOps would put other credentials into the cluster than it has, unless the operator wants that.
@@ -18,6 +21,7 @@ func (r *Runner) checkCredentials(ctx context.Context) error {
 	if err != nil || len(changed) == 0 {
 		return err
 	}
+	variables := lists.Map(changed, func(c kops.CredentialChange) string { return c.Variable })
 	return r.lacks(fmt.Errorf("kOps would copy this shell's %s into the cluster, which has other values; use the cluster's own, or pass --replace-credentials to change them",
-		strings.Join(changed, " and ")))
+		strings.Join(variables, " and ")))
 }

@@ -134,6 +134,9 @@ func (r *Runner) previewWithKops(ctx context.Context) error {
 		return nil
 	}
 	p := verdict.Preview{Store: r.config.Store, Kops: r.kops, OldKops: r.oldKops, Overrides: r.reader().LifecycleOverrides, Say: r.reporter.Say}
+	if r.request.ReplaceCredentials {
+		p.NewCredentials = r.backends.Getenv
+	}
 	r.reporter.Busy("running previews with kOps")
 	switch err := r.verdict.AskKops(ctx, r.stored, p, r.acceptances()); {
 	case r.request.DryRun && preview.IsDenied(err): // as with the read-only policy, which keeps kOps from the cluster's keys

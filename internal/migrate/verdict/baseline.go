@@ -25,7 +25,10 @@ func (v *Verdict) AddDriftOfFixes(ctx context.Context, seen *observe.Cluster, p 
 	}
 	r := v.newReview(seen, p, accepted)
 	var found previews
-	if r.readAddons(ctx) == nil && r.previewBaseline(ctx, &found) == nil && r.addDrift(ctx, found) == nil { // a refusal of the spec is likely one of the blockers
+	if r.readAddons(ctx) != nil || r.readCredentials(ctx) != nil {
+		return
+	}
+	if r.previewBaseline(ctx, &found) == nil && r.addDrift(ctx, found) == nil { // a refusal of the spec is likely one of the blockers
 		v.Input.Inspection.Previews.Drift = r.found.Drift
 		v.audit(seen, accepted)
 	}

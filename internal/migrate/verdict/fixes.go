@@ -127,7 +127,7 @@ func (r *review) blocking(p previews, err error) ([]drift.Change, error) {
 
 // with returns the review of the cluster as some fixes would leave it. It fails if kOps refuses an edit, or the audit has a new blocker.
 func (r *review) with(ctx context.Context, fixes []remedy.Fix) (_ *review, err error) {
-	fixed := &review{Preview: r.Preview, seen: r.seen, in: r.in, plan: r.plan, addons: r.addons, mayLackDigest: r.mayLackDigest}
+	fixed := &review{Preview: r.Preview, seen: r.seen, in: r.in, plan: r.plan, addons: r.addons, credentials: r.credentials, mayLackDigest: r.mayLackDigest}
 	fixed.Overrides = kops.MergeOverrides(r.Overrides, overridesOf(fixes))
 	if fixed.Store, err = r.edited(ctx, editsOf(fixes)); err != nil {
 		return nil, err

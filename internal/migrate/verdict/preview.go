@@ -24,6 +24,9 @@ type Preview struct {
 	OldKops *kopsbin.Kops
 	// Overrides are the operator's lifecycle overrides.
 	Overrides string
+	// NewCredentials looks up the environment variables whose credentials the operator wants kOps to copy into the cluster. If it is nil, the
+	// operator has not asked for that.
+	NewCredentials func(variable string) string
 	// Say is called with a line before each trial of some fixes. It may be nil.
 	Say func(line string)
 }

@@ -36,6 +36,8 @@ type review struct {
 	// api is the context that leads to the cluster; nil if none does.
 	api    *kube.Config
 	addons []addondiff.Addon
+	// credentials are those that the operator has asked to replace.
+	credentials []kops.CredentialChange
 	// mayLackDigest is nil until the first preview.
 	mayLackDigest func(image string) bool
 
@@ -76,6 +78,9 @@ func (r *review) run(ctx context.Context) (err error) {
 	if err := r.readAddons(ctx); err != nil {
 		return err
 	}
+	if err := r.readCredentials(ctx); err != nil {
+		return err
+	}
 	c := r.cluster()
 	r.addUnknownEtcdControl(p.migration)
 	r.found.LostActions, r.found.FullRoles = c.LostActions(p.migration), r.fullRoles(p.migration)
@@ -104,9 +109,19 @@ func (r *review) run(ctx context.Context) (err error) {
 	return r.addDrift(ctx, p)
 }
 
+func (r *review) readCredentials(ctx context.Context) (err error) {
+	if r.NewCredentials == nil {
+		return nil
+	}
+	if r.credentials, err = r.seen.ChangedCredentials(ctx, r.NewCredentials); err != nil {
+		return fmt.Errorf("which credentials kOps would replace: %w", err)
+	}
+	return nil
+}
+
 func (r *review) cluster() drift.Cluster {
 	edits, _ := r.in.UnappliedChanges() // the audit reports an incomplete list
-	return drift.Cluster{Name: r.seen.Spec.Name, Spec: r.in.Manifest.Spec, Cloud: r.seen.Cloud, Edited: len(edits) > 0, Addons: r.addons}
+	return drift.Cluster{Name: r.seen.Spec.Name, Spec: r.in.Manifest.Spec, Cloud: r.seen.Cloud, Edited: len(edits) > 0, Addons: r.addons, Credentials: r.credentials}
 }
 
 // changes returns those that the operator has to know of, each with its cause.

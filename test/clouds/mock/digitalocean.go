@@ -46,7 +46,7 @@ func digitalOceanError(status int, id, message string) response {
 }
 
 func (d *digitalOcean) serve(r request) response {
-	if r.Header.Get("Authorization") != "Bearer "+digitalOceanToken {
+	if token := r.Header.Get("Authorization"); token != "Bearer "+digitalOceanToken && token != "Bearer "+SecondToken {
 		return digitalOceanError(http.StatusUnauthorized, "unauthorized", "unable to authenticate")
 	}
 	throttled, remaining := d.isThrottled(digitalOceanRequestsPerMinute, time.Minute)

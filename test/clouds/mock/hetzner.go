@@ -21,11 +21,11 @@ type hetzner struct {
 
 func newHetzner(a *Account) vendor { return &hetzner{a, collections{}} }
 
-// The API tokens of Hetzner and DigitalOcean.
+// The API tokens of Hetzner and DigitalOcean. Both clouds also accept SecondToken.
 const (
-	HetznerToken       = "token-of-hetzner"
-	SecondHetznerToken = "another-token"
-	digitalOceanToken  = "token-of-digitalocean"
+	HetznerToken      = "token-of-hetzner"
+	SecondToken       = "another-token"
+	digitalOceanToken = "token-of-digitalocean"
 )
 
 // hetznerRequestsPerHour refill at one a second (API reference, "Rate Limiting").
@@ -61,7 +61,7 @@ func hetznerError(status int, code, message string) response {
 var hetznerAction = object{"id": 1, "status": "success", "progress": 100, "command": "", "resources": []any{}}
 
 func (h *hetzner) serve(r request) response {
-	if token := r.Header.Get("Authorization"); token != "Bearer "+HetznerToken && token != "Bearer "+SecondHetznerToken {
+	if token := r.Header.Get("Authorization"); token != "Bearer "+HetznerToken && token != "Bearer "+SecondToken {
 		return hetznerError(http.StatusUnauthorized, "unauthorized", "unable to authenticate")
 	}
 	throttled, remaining := h.isThrottled(hetznerRequestsPerHour, time.Hour)

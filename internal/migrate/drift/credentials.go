@@ -1,0 +1,45 @@
+package drift
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/preview"
+)
+
+// textEditWithCredentials is [judge.textEdit], but takes the replacement of [Cluster.Credentials] for harmless. Whatever else changes in the
+// same text is classified as it would be without that.
+func (j judge) textEditWithCredentials(r preview.Resource, f preview.Field) (Effect, string) {
+	lost, gained := f.Text.Lines()
+	var replaced, lines []string
+	for _, credential := range j.Credentials {
+		own := slices.DeleteFunc(slices.Concat(lost, gained), func(line string) bool { return !hasCredential(line, credential) })
+		if len(own) > 0 {
+			replaced, lines = append(replaced, credential.Variable), append(lines, own...)
+		}
+	}
+	if len(replaced) == 0 {
+		return j.textEdit(r, f)
+	}
+	f.Text = f.Text.Map(func(line string) string {
+		if slices.Contains(lines, line) {
+			return ""
+		}
+		return line
+	})
+	if effect, text := j.textEdit(r, f); effect != Neutral {
+		return effect, text
+	}
+	return Harmless, "replace its " + strings.Join(replaced, " and ") + " with this shell's"
+}
+
+// hasCredential reports whether a line sets something to the old or the new value of a credential, or names its variable as a pod does.
+func hasCredential(line string, c kops.CredentialChange) bool {
+	return slices.ContainsFunc([]string{c.Old, c.New, c.Variable}, func(value string) bool {
+		return value != "" && slices.ContainsFunc([]string{"", `"`, "'"}, func(quote string) bool {
+			quoted := quote + value + quote
+			return strings.HasSuffix(line, ": "+quoted) || strings.HasSuffix(line, "="+quoted)
+		})
+	})
+}
