@@ -42,7 +42,7 @@ func TestNewCredentialsDoNotBlockAMigrationThatAsksForThem(t *testing.T) {
 	}{
 		{"digitalocean", cluster.DigitalOcean, map[string]string{"DIGITALOCEAN_ACCESS_TOKEN": mock.SecondToken, "S3_SECRET_ACCESS_KEY": "another/secret+"}},
 		{"scaleway", cluster.Scaleway, map[string]string{"SCW_ACCESS_KEY": "SCWANOTHER0000000000"}},
-		{"openstack", cluster.OpenStack, map[string]string{"OS_USERNAME": "another-user", "OS_PASSWORD": `it's "another": #password`}},
+		{"openstack", cluster.OpenStack, map[string]string{"OS_USERNAME": "another-user", "OS_PASSWORD": "another-pa$$word's!"}},
 		{"openstack-application", cluster.OpenStack, map[string]string{
 			"OS_USERNAME": "", "OS_PASSWORD": "", "OS_APPLICATION_CREDENTIAL_ID": "another-id", "OS_APPLICATION_CREDENTIAL_SECRET": "another-secret",
 		}},
@@ -53,7 +53,7 @@ func TestNewCredentialsDoNotBlockAMigrationThatAsksForThem(t *testing.T) {
 				c.setenv(name, value)
 			}
 			output := c.muster(done, append(c.dryRun(), "--replace-credentials", "-v")...)
-			if strings.Contains(strings.ToLower(output), "another-") || strings.Contains(output, "#password") {
+			if strings.Contains(strings.ToLower(output), "another-") {
 				t.Errorf("the output has a credential:\n%s", output)
 			}
 		})

@@ -31,15 +31,22 @@ func (j judge) textEditWithCredentials(r preview.Resource, f preview.Field) (Eff
 	if effect, text := j.textEdit(r, f); effect != Neutral {
 		return effect, text
 	}
-	return Harmless, "replace its " + strings.Join(replaced, " and ") + " with this shell's"
+	return Harmless, "replace these credentials with this shell's: " + strings.Join(replaced, ", ")
 }
 
 // hasCredential reports whether a line sets something to the old or the new value of a credential, or names its variable as a pod does.
 func hasCredential(line string, c kops.CredentialChange) bool {
-	return slices.ContainsFunc([]string{c.Old, c.New, c.Variable}, func(value string) bool {
-		return value != "" && slices.ContainsFunc([]string{"", `"`, "'"}, func(quote string) bool {
-			quoted := quote + value + quote
-			return strings.HasSuffix(line, ": "+quoted) || strings.HasSuffix(line, "="+quoted)
-		})
+	// OpenStack's cloud.config also lists the credentials that are not set (v1.36.2:upup/pkg/fi/cloudup/openstack/cloud.go, MakeCloudConfig).
+	setting := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(c.Variable, "OS_"), "_", "-"))
+	if strings.TrimSpace(line) == setting+`=""` {
+		return c.Old == "" || c.New == ""
+	}
+	return endsWithValue(line, c.Old) || endsWithValue(line, c.New) || endsWithValue(line, c.Variable)
+}
+
+// endsWithValue reports whether a line of YAML, of a shell script or of an INI file sets something to a value that is not empty.
+func endsWithValue(line, value string) bool {
+	return value != "" && slices.ContainsFunc([]string{value, `"` + value + `"`, "'" + value + "'"}, func(spelling string) bool {
+		return strings.HasSuffix(line, ": "+spelling) || strings.HasSuffix(line, "="+spelling)
 	})
 }

@@ -16,9 +16,10 @@ func TestOnlyTheCredentialsThatTheOperatorReplacesAreHarmless(t *testing.T) {
 		effect       Effect
 		text         string
 	}{
-		{token, pod, "env:\n- name: HCLOUD_TOKEN\n  value: new\nport: 1", Harmless, "replace its HCLOUD_TOKEN with this shell's"},
+		{token, pod, "env:\n- name: HCLOUD_TOKEN\n  value: new\nport: 1", Harmless, "replace these credentials with this shell's: HCLOUD_TOKEN"},
 		{token, "export HCLOUD_TOKEN=old", "export HCLOUD_TOKEN=new", Harmless, "HCLOUD_TOKEN"},
 		{[]kops.CredentialChange{{Variable: "HCLOUD_TOKEN", New: "old"}}, "env:\nport: 1", pod, Harmless, "HCLOUD_TOKEN"},
+		{[]kops.CredentialChange{{Variable: "OS_PASSWORD", Old: "old"}}, `password="old"`, `password=""`, Harmless, "OS_PASSWORD"},
 		{nil, pod, "env:\n- name: HCLOUD_TOKEN\n  value: new\nport: 1", Unclassified, "(not shown)"},
 		{token, pod, "env:\n- name: HCLOUD_TOKEN\n  value: renew\nport: 1", Unclassified, "(not shown)"},
 		{token, pod, "env:\n- name: HCLOUD_TOKEN\n  value: new\nport: 2", Unclassified, `"port: 1" -> "port: 2"`},
