@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -40,6 +41,31 @@ func TestWriteKeepsInodeModeAndEverythingOutside(t *testing.T) {
 		t.Errorf("inode or mode changed: %v, then %v", before, after)
 	}
 	wantState(t, cfg, "hosts.last", "hosts.lock")
+}
+
+func TestWriteWaitsForAProgramThatHasEmptiedTheFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := newHosts(t, foreign)
+		f := mustOpen(t, cfg)
+		other, err := os.Create(cfg.Path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		written := make(chan error)
+		time.AfterFunc(emptyPatience/2, func() {
+			_, err := other.WriteString(foreign)
+			written <- errors.Join(err, other.Close())
+		})
+		mustWrite(t, f, apiEntries)
+		if err := <-written; err != nil {
+			t.Fatal(err)
+		}
+		wantContent(t, cfg, foreign+block)
+
+		setContent(t, cfg, "") // This time, nobody fills it.
+		mustWrite(t, f, apiEntries)
+		wantContent(t, cfg, rendered(t, "", apiEntries))
+	})
 }
 
 func TestWriteOfTheSameEntriesDoesNotTouchTheFile(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"time"
 )
 
 var (
@@ -35,6 +36,12 @@ func isHostsFileMissing(err error) bool {
 
 // maxAttempts is how often a change is tried if others keep changing the file.
 const maxAttempts = 5
+
+// A change waits up to emptyPatience for an empty hosts file to be filled, and reads it again after each emptyPoll.
+const (
+	emptyPatience = time.Second
+	emptyPoll     = 10 * time.Millisecond
+)
 
 // The order of a change
 //  1. read the hosts file, compute the new content;
@@ -66,7 +73,7 @@ func (f *File) update(ctx context.Context, lines []string, entries []Entry) (Res
 		if err := ctx.Err(); err != nil {
 			return Result{}, context.Cause(ctx)
 		}
-		old, err := f.read()
+		old, err := f.readFilled(ctx)
 		if err != nil {
 			return Result{}, err
 		}
@@ -101,6 +108,22 @@ func (f *File) inspect(content []byte, lay sections, entries []Entry) Result {
 		res.Foreign = diffLines(f.last.lines, lay.lines)
 	}
 	return res
+}
+
+// readFilled is read, but waits for a while if the file is empty. That usually means that another program has truncated
+// it and is about to write, and one of two such writes would damage the other's lines.
+func (f *File) readFilled(ctx context.Context) ([]byte, error) {
+	for deadline := time.Now().Add(emptyPatience); ; {
+		content, err := f.read()
+		if err != nil || len(content) > 0 || !time.Now().Before(deadline) {
+			return content, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-time.After(emptyPoll):
+		}
+	}
 }
 
 // read returns the hosts file. It is opened by path each time, because another file may have been put in its place.
