@@ -26,8 +26,13 @@ func TestRetransmissionsStayCloseWhileAllServersLookDown(t *testing.T) {
 	if unix.Uname(&name) == nil {
 		fmt.Sscanf(unix.ByteSliceToString(name.Release[:]), "%d.%d", &major, &minor)
 	}
-	if major*100+minor < 619 {
-		fixture.Missing(t, "Linux before 6.19 cannot reset TCP's retransmit backoff")
+	longest := time.Second - time.Microsecond
+	switch release := major*100 + minor; {
+	case release < 615:
+		fixture.Missing(t, "Linux before 6.15 cannot limit TCP's retransmit backoff")
+	case release < 619:
+		t.Log("Linux before 6.19 cannot reset TCP's retransmit backoff, so only its limit of a second is tested.")
+		longest = time.Second
 	}
 	for _, carrier := range []string{"loop", "goroutines"} {
 		t.Run(carrier, func(t *testing.T) {
@@ -49,9 +54,9 @@ func TestRetransmissionsStayCloseWhileAllServersLookDown(t *testing.T) {
 			io.WriteString(c, "ping")
 			update(t, b, withHealth(t, []netip.AddrPort{server.addr}, server.addr, endpoint.Down))
 			// Those that Linux does not double (TCP_THIN_LINEAR_TIMEOUTS) are over after the seventh.
-			eventually(t, "the ninth retransmission, and then a timeout under a second", func() bool {
+			eventually(t, "the ninth retransmission, and then a timeout of at most "+longest.String(), func() bool {
 				info := socketTo(server.addr)
-				return info.Retransmits >= 9 && time.Duration(info.Rto)*time.Microsecond < time.Second
+				return info.Retransmits >= 9 && time.Duration(info.Rto)*time.Microsecond <= longest
 			})
 			server.control(func(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0) })
 			c.SetDeadline(time.Now().Add(patience))
