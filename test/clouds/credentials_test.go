@@ -53,8 +53,11 @@ func TestNewCredentialsDoNotBlockAMigrationThatAsksForThem(t *testing.T) {
 				c.setenv(name, value)
 			}
 			output := c.muster(done, append(c.dryRun(), "--replace-credentials", "-v")...)
-			if strings.Contains(strings.ToLower(output), "another-") {
-				t.Errorf("the output has a credential:\n%s", output)
+			c.wantText(oneLine(output), "replace these credentials with this shell's")
+			for name, value := range tt.shell {
+				if value != "" && strings.Contains(output, value) {
+					t.Errorf("the output has the value of %s:\n%s", name, output)
+				}
 			}
 		})
 	}
