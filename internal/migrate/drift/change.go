@@ -21,7 +21,7 @@ const (
 	Unclassified Effect = iota
 	// Neutral changes write what means the same as today, or what only follows from another change. Nobody is told of them.
 	Neutral
-	// Harmless changes only add or enlarge something that gives nobody access.
+	// Harmless changes only add or enlarge something that gives nobody access, or replace the credentials that the operator has asked to.
 	Harmless
 	// Doubtful changes are probably none; see [judge.isDoubtful].
 	Doubtful

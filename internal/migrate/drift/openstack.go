@@ -10,7 +10,7 @@ import (
 )
 
 // deletedRule is how kOps names a rule that it deletes on OpenStack. It leaves out the rule's direction and the group that it admits, and
-// calls every protocol tcp (v1.35.1:upup/pkg/fi/cloudup/openstacktasks/securitygrouprule.go:291).
+// calls every protocol tcp (v1.35.1:upup/pkg/fi/cloudup/openstacktasks/securitygroup.go:291).
 var deletedRule = regexp.MustCompile(`^(?:port=(\d+)(?:-(\d+))? )?protocol=tcp ip=(\S*) securitygroup=(\S+)$`)
 
 // MayDelete returns the rules that a deletion on OpenStack may be about, under the names that they had when they were created. kOps lists
