@@ -20,7 +20,8 @@ func decode[T any](t testing.TB, text string) (value T) {
 	return value
 }
 
-// walk visits every value in a JSON document with its path. The elements of an array have their index only if indexed is set.
+// walk visits every value in a JSON document with its path. The elements of an array have their index only if indexed is set,
+// and never in [sentenceLists].
 func walk(path string, value any, indexed bool, visit func(path string, value any)) {
 	visit(path, value)
 	switch value := value.(type) {
@@ -30,7 +31,7 @@ func walk(path string, value any, indexed bool, visit func(path string, value an
 		}
 	case []any:
 		for i, element := range value {
-			if indexed {
+			if indexed && !slices.Contains(sentenceLists, path) {
 				walk(fmt.Sprintf("%s[%d]", path, i), element, indexed, visit)
 			} else {
 				walk(path+"[]", element, indexed, visit)
@@ -62,7 +63,10 @@ func lostFields(t testing.TB, released, today string) []string {
 }
 
 // rewordable matches the paths of free text that a command composes itself, and does not read from a stored file.
-var rewordable = regexp.MustCompile(`^\.rollback\[\d+\]\.titles\[\d+\]$`)
+var rewordable = regexp.MustCompile(`^\.(rollback\[\d+\]\.titles\[\d+\]|stop\.(first|details\[\])|approvalPrompt\.(checkFirst\[\]|downtime\.description))$`)
+
+// sentenceLists are the arrays of such text whose length may change too.
+var sentenceLists = []string{".stop.details", ".approvalPrompt.checkFirst"}
 
 // lostValues is lostFields for documents that must also have the same values, and arrays of the same length. Text at a [rewordable]
 // path only has to be there.
@@ -77,6 +81,9 @@ func lostValues(t testing.TB, released, today string) []string {
 		case map[string]any:
 			return "object"
 		case []any:
+			if slices.Contains(sentenceLists, path) {
+				return "array"
+			}
 			return fmt.Sprintf("array of %d", len(value))
 		}
 		return fmt.Sprintf("%#v", value)
@@ -129,6 +136,23 @@ func TestJSONComparisonsFindWhatIsLost(t *testing.T) {
 	} {
 		got := [][]string{lostFields(t, released, test.today), lostValues(t, released, test.today)}
 		if diff := cmp.Diff([][]string{test.fields, test.values}, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", test.name, diff)
+		}
+	}
+}
+
+func TestTextForPeopleMayChangeButNotDisappear(t *testing.T) {
+	const released = `{"stop": {"cause": "denied", "first": "a", "details": ["b", "c"]}}`
+	for _, test := range []struct {
+		name, today string
+		want        []string
+	}{
+		{"other sentences", `{"stop": {"cause": "denied", "first": "x", "details": ["y"]}}`, nil},
+		{"no sentences", `{"stop": {"cause": "denied", "first": "", "details": []}}`, []string{".stop.details[] text", ".stop.first text"}},
+		{"another cause", `{"stop": {"cause": "error", "first": "a", "details": ["b", "c"]}}`, []string{`.stop.cause "denied"`}},
+	} {
+		diff := cmp.Diff(test.want, lostValues(t, released, test.today))
+		if diff != "" {
 			t.Errorf("%s (-want +got):\n%s", test.name, diff)
 		}
 	}
