@@ -7,17 +7,18 @@ import (
 )
 
 var (
-	allReleases  = []string{"4a151cb", "6817821", "b1a2529", "16d3eb5", "02d3878"}
+	allReleases  = []string{"4a151cb", "6817821", "b1a2529", "16d3eb5", "02d3878", "1bef375"}
 	since6817821 = allReleases[1:]
 	sinceB1a2529 = allReleases[2:]
-	since16d3eb5 = allReleases[3:]
 
-	// The folders of 16d3eb5 and 02d3878 have mostly what is new. For the rest, the files of the releases before them stand.
+	// The folders from 16d3eb5 on have mostly what is new. For the rest, the files of the releases before them stand.
 	withPlans        = allReleases[:4]
 	withLivePlans    = allReleases[1:4]
 	withHandover     = allReleases[3:4]
 	withPinnedImage  = allReleases[4:5]
 	withClassicPlans = allReleases[4:5]
+	withFinishedRun  = allReleases[3:5]
+	withRollback     = allReleases[5:6]
 	withLabs         = allReleases[:3]
 	withFleets       = allReleases[1:3]
 	withTerraform    = allReleases[2:3]
@@ -45,9 +46,9 @@ var checks = []struct {
 	{"run via kOps", withTerraform, []string{"run-kops"}, checkRunViaKops},
 	{"run via Terraform", withTerraform, []string{"run-terraform", "cluster.yaml"}, checkRunViaTerraform},
 	{"run of muster migrate", withHandover, migrateRunFiles, checkRunOfMigrate},
-	{"pinned version of etcd", since16d3eb5, []string{"run-migrate/store/*/config", "run-migrate/done/store/*/config"}, checkEtcdPin},
+	{"pinned version of etcd", withFinishedRun, []string{"run-migrate/store/*/config", "run-migrate/done/store/*/config"}, checkEtcdPin},
 	{"cordoned node", withHandover, []string{"run-migrate/nodes.json"}, checkCordon},
-	{"dry run of a rollback", since16d3eb5, []string{"run-migrate/rollback-dry-run.json"}, checkRollbackDryRun},
+	{"dry run of a rollback", withFinishedRun, []string{"run-migrate/rollback-dry-run.json"}, checkRollbackDryRun},
 	{"printed commands", withHandover, []string{"aws/migrate-dry-run.txt", "run-migrate/done/migrate.txt"}, checkPrintedCommands},
 	{"cache", withHandover, []string{"run-migrate/store", "cache"}, checkCache},
 	{"run with a pinned image", withPinnedImage, pinnedRunFiles, checkRunWithPinnedImage},
@@ -55,6 +56,15 @@ var checks = []struct {
 	{"previews that were shown", withPinnedImage, []string{pinnedRun + "/shown.json"}, checkShown},
 	{"mark of etcd's data", withPinnedImage, []string{"run-migrate/*/store/*/backups/muster/runs/*/etcd.json"}, checkEtcdMark},
 	{"commands of the last screen", withPinnedImage, []string{"run-migrate/done/migrate.txt"}, checkPrintedCommands},
+	{"run that was rolled back", withRollback, rolledBackRunFiles, checkRolledBackRun},
+	{"causes and states of stops", withRollback, stopFiles, checkStops},
+	{"dry run of a rollback", withRollback, []string{atApproval + "/rollback-dry-run.json"}, checkRollbackDryRun},
+	{"previews that were shown", withRollback, []string{rolledBackRun + "/shown.json", "run-migrate/*/store/*/backups/muster/runs/*/shown.json"}, checkShown},
+	{"answers to blockers", withRollback, []string{migrateStore, "excerpts/agreed.json"}, checkAgreement},
+	{"records of the load balancer", withRollback, []string{migrateStore}, checkBalancerRecords},
+	{"remembered kOps binaries", withRollback, []string{migrateStore, "cache"}, checkRememberedKops},
+	{"trial", withRollback, trialFiles, checkTrial},
+	{"printed commands", withRollback, []string{afterRollback + "/rollback.txt", "trial/stderr.txt"}, checkPrintedCommands},
 	{"muster terraform", withTerraform, []string{"terraform"}, checkTerraformCommands},
 	{"status of a lab", withTerraform, []string{"lab-status.json"}, checkLabStatus},
 	{"signed report", withLabs, []string{"report.html", "report.html.sig", "sign.pub"}, checkSignedReport},

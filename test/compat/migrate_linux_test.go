@@ -12,12 +12,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/migrate/drift"
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
 	"github.com/muster-dev/muster/internal/migrate/imagepin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin/download"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
@@ -40,8 +38,7 @@ var migrateRunFiles = []string{
 // checkRunOfMigrate follows one run through three moments: killed in a handover, interrupted while the API was down, and done.
 func checkRunOfMigrate(w *workdir) {
 	w.useStore(migrateStore)
-	f, err := plan.Read(w.Context(), "plan.json", []byte(w.read(migrateRun+"/plan.json")), "atlas.k8s.local")
-	w.must(err)
+	f := w.readPlan(migrateRun)
 	w.must(f.Resumable(w.Context(), "plan.json", shell.Target{Name: f.Problem.Cluster}, decode[struct{ Done int }](w, w.read("run-migrate/status.json")).Done))
 	report := w.run(0, "muster report cluster -o json").stdout
 	w.keepsFields("run-migrate/report.json", report)
@@ -60,8 +57,7 @@ var pinnedRunFiles = []string{
 // while the API was down, and done.
 func checkRunWithPinnedImage(w *workdir) {
 	w.useStore(migrateStore)
-	f, err := plan.Read(w.Context(), "plan.json", []byte(w.read(pinnedRun+"/plan.json")), "atlas.k8s.local")
-	w.must(err)
+	f := w.readPlan(pinnedRun)
 	for done := range len(f.Steps) {
 		w.must(f.Resumable(w.Context(), "plan.json", shell.Target{Name: f.Problem.Cluster}, done))
 	}
@@ -81,16 +77,23 @@ func checkRunWithPinnedImage(w *workdir) {
 func (w *workdir) keepsMoments(run string, moments ...string) {
 	w.Helper()
 	for _, moment := range moments {
-		for _, file := range w.files {
-			if key, ok := strings.CutPrefix(file, moment+"/store/"); ok {
-				w.write(migrateStore+"/"+key, w.read(file))
-			}
-		}
+		w.advanceStore(moment)
 		w.keepsProgress(moment+"/status.txt", path.Base(run))
 		status := w.run(w.releasedCode("muster status -o json", moment), "muster status -o json").stdout
 		w.keepsFields(moment+"/status.json", status)
 		w.keepsValues(moment+"/status.json", status, ".outage.successors", ".outage.observed", ".outage.expected") // the release read these from the cloud
 		w.keepsJournal(run)
+	}
+}
+
+// advanceStore copies the store in a moment's folder over that of its run.
+func (w *workdir) advanceStore(moment string) {
+	w.Helper()
+	for _, file := range w.files {
+		key, isOfMoment := strings.CutPrefix(file, moment+"/store/")
+		if isOfMoment {
+			w.write(migrateStore+"/"+key, w.read(file))
+		}
 	}
 }
 
@@ -106,24 +109,23 @@ func checkImagePin(w *workdir) {
 
 // A resumed run does not stop for a change that the release has shown, and stops for another.
 func checkShown(w *workdir) {
-	file := w.files[0]
-	record := decode[shown.Record](w, w.read(file))
-	today, err := json.Marshal(record)
-	w.must(err)
-	w.keepsValues(file, string(today))
-	for name, want := range map[string]int{"api.atlas.k8s.local-3988": 0, "another": 1} {
-		created := []preview.Resource{{Action: preview.Create, Type: "NetworkLoadBalancerListener", Name: name}}
-		if unseen := record.Unseen(drift.Cluster{}.Changes(preview.Result{Resources: created}), shown.Exact); len(unseen) != want {
-			w.Errorf("the creation of %s: %d changes were not shown, want %d", name, len(unseen), want)
+	for _, file := range w.files {
+		record := decode[shown.Record](w, w.read(file))
+		w.keepsValuesIn(file, record)
+
+		for name, want := range map[string]int{"api.atlas.k8s.local-3988": 0, "another": 1} {
+			created := []preview.Resource{{Action: preview.Create, Type: "NetworkLoadBalancerListener", Name: name}}
+			unseen := record.Unseen(drift.Cluster{}.Changes(preview.Result{Resources: created}), shown.Exact)
+			if len(unseen) != want {
+				w.Errorf("%s: the creation of %s: %d changes were not shown, want %d", file, name, len(unseen), want)
+			}
 		}
 	}
 }
 
 func checkEtcdMark(w *workdir) {
 	for _, file := range w.files {
-		today, err := json.Marshal(decode[etcdguard.Mark](w, w.read(file)))
-		w.must(err)
-		w.keepsValues(file, string(today))
+		w.keepsValuesIn(file, decode[etcdguard.Mark](w, w.read(file)))
 	}
 }
 
@@ -143,7 +145,7 @@ func (w *workdir) releasedCode(command, comment string) int {
 
 // The cluster of this dry run is gone. Its output is a [reconcile.Preview], and a summary that TestAWSOutputsOfMigrate compares.
 func checkRollbackDryRun(w *workdir) {
-	const file = "run-migrate/rollback-dry-run.json"
+	file := w.files[0]
 	today, err := json.Marshal(decode[struct {
 		reconcile.Preview
 		Minutes  int    `json:"minutes"`
@@ -155,7 +157,7 @@ func checkRollbackDryRun(w *workdir) {
 	w.keepsValues(file, string(today))
 }
 
-var printedCommand = regexp.MustCompile(`(?m)(?:^  |: )(muster .*)$`)
+var printedCommand = regexp.MustCompile(`(?m)(?:^  +|: )(muster .*)$`)
 
 // Operators copy the commands of a screen into their runbooks.
 func checkPrintedCommands(w *workdir) {
@@ -172,9 +174,7 @@ func checkPrintedCommands(w *workdir) {
 
 // The last step of a run removes the pin that the release has written.
 func checkEtcdPin(w *workdir) {
-	st, err := open.Store(w.Context(), "file://"+w.path(migrateStore), open.Config{Getenv: os.Getenv})
-	w.must(err)
-	w.must(etcdguard.Guard{Store: st, Cluster: "atlas.k8s.local"}.Unpin(w.Context(), func(string) {}))
+	w.must(etcdguard.Guard{Store: w.openStore(), Cluster: "atlas.k8s.local"}.Unpin(w.Context(), func(string) {}))
 	if got, want := w.read(migrateStore+"/atlas.k8s.local/config"), w.read("run-migrate/done/store/atlas.k8s.local/config"); got != want {
 		w.Errorf("without the pin, the spec is:\n%s\nwant:\n%s", got, want)
 	}
