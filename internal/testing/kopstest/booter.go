@@ -44,6 +44,10 @@ type Booter struct {
 	Environment Environment
 	// RealAddons leaves the add-ons to a test that applies them with the real kOps.
 	RealAddons bool
+	// NoWebPods leaves out the pod shop/web-ID that each worker has otherwise, for a test with workloads of its own.
+	NoWebPods bool
+	// EditNode changes a Node before it registers. Default none.
+	EditNode func(g cloud.Group, n *corev1.Node)
 
 	refuse atomic.Pointer[func(g cloud.Group, i cloud.Instance) bool]
 	// registry is the only one that kubelets can pull from; see [Booter.RestrictPulls].
@@ -253,7 +257,9 @@ func (b *Booter) join(ctx context.Context, seen *observe.Cluster, g cloud.Group,
 			}
 		}
 	case cluster.RoleNode:
-		pods = append(pods, kubetest.RunningPod("shop", "web-"+i.ID, i.ID, "web", map[string]string{"app": "web"}))
+		if !b.NoWebPods {
+			pods = append(pods, kubetest.RunningPod("shop", "web-"+i.ID, i.ID, "web", map[string]string{"app": "web"}))
+		}
 	}
 	for _, p := range pods {
 		if err := b.create(ctx, p); err != nil {
@@ -268,6 +274,9 @@ func (b *Booter) join(ctx context.Context, seen *observe.Cluster, g cloud.Group,
 	}
 	if editor, ok := b.Environment.(NodeEditor); ok {
 		editor.EditNode(&node)
+	}
+	if b.EditNode != nil {
+		b.EditNode(g, &node)
 	}
 	return b.Kube.CoreV1().Nodes().Create(ctx, &node, metav1.CreateOptions{})
 }

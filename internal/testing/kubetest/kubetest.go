@@ -43,6 +43,7 @@ type Server struct {
 	denied     []string // in access reviews
 	broken     bool
 	retryAfter int // Retry-After of a denied eviction, in seconds
+	watchNode  func(name string, n *corev1.Node)
 }
 
 // Start starts a server that ends with the test.
@@ -105,7 +106,32 @@ func (s *Server) PutNode(n corev1.Node) {
 	defer s.mu.Unlock()
 	s.version++
 	n.ResourceVersion = strconv.Itoa(s.version)
-	s.nodes[n.Name] = &n
+	s.storeNode(n.Name, &n)
+}
+
+// WatchNodes calls watch with each node that exists, and then after each change of a node; with nil if the node was deleted.
+// watch must neither call the server nor change the node. It replaces an earlier one.
+func (s *Server) WatchNodes(watch func(name string, n *corev1.Node)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.watchNode = watch
+	for _, name := range slices.Sorted(maps.Keys(s.nodes)) {
+		watch(name, s.nodes[name])
+	}
+}
+
+// storeNode stores a node, or deletes it if n is nil.
+func (s *Server) storeNode(name string, n *corev1.Node) {
+	if n == nil {
+		delete(s.nodes, name)
+	} else {
+		s.nodes[name] = n
+	}
+
+	if s.watchNode != nil {
+		s.watchNode(name, n)
+	}
 }
 
 // RestoreBackup sets the revision back, as etcd-manager's restore does. The objects stay as they are.
@@ -143,7 +169,7 @@ func (s *Server) Nodes() []string {
 func (s *Server) RemoveNode(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.nodes, name)
+	s.storeNode(name, nil)
 	maps.DeleteFunc(s.pods, func(_ string, p *corev1.Pod) bool { return p.Spec.NodeName == name })
 }
 

@@ -142,7 +142,7 @@ func (s *Server) nodeRoutes(handle handleFunc) {
 		}
 		s.version++
 		n.ResourceVersion = strconv.Itoa(s.version)
-		s.nodes[n.Name] = n
+		s.storeNode(n.Name, n)
 		return n, nil
 	})
 	handle("DELETE /api/v1/nodes/{name}", func(r *http.Request) (any, *metav1.Status) {
@@ -150,7 +150,7 @@ func (s *Server) nodeRoutes(handle handleFunc) {
 		if s.nodes[name] == nil {
 			return nil, notFound("nodes", name)
 		}
-		delete(s.nodes, name)
+		s.storeNode(name, nil)
 		return metav1.Status{Status: metav1.StatusSuccess}, nil
 	})
 	patch := func(r *http.Request) (any, *metav1.Status) {
@@ -167,7 +167,7 @@ func (s *Server) nodeRoutes(handle handleFunc) {
 		}
 		s.version++
 		patched.ResourceVersion = strconv.Itoa(s.version)
-		s.nodes[n.Name] = patched
+		s.storeNode(n.Name, patched)
 		return patched, nil
 	}
 	handle("PATCH /api/v1/nodes/{name}", patch)

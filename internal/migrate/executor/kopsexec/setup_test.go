@@ -59,7 +59,13 @@ type cloudOperator interface {
 // boot starts the machines.
 func (s *setup) boot(every time.Duration) {
 	s.t.Helper()
-	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Every: every}
+	s.runBooter(&kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Every: every})
+}
+
+// runBooter runs a booter until the test ends, and waits for the first nodes.
+func (s *setup) runBooter(booter *kopstest.Booter) {
+	s.t.Helper()
+	s.booter = booter
 	ctx, stop := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { s.booter.Run(ctx) })

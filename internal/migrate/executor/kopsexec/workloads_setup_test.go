@@ -1,0 +1,205 @@
+package kopsexec_test
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
+	"github.com/muster-dev/muster/internal/testing/workloadtest"
+)
+
+// Only old workers have the label oldLabel and are in oldZone, so a workload that needs either fits on no new node.
+var oldLabel = map[string]string{"example.com/disk": "ssd"}
+
+const oldZone = "us-east-1b"
+
+// appCluster describes a cluster on the fake AWS that has workloads.
+type appCluster struct {
+	seed         uint64
+	workers      int           // default 2
+	controlPlane int           // nodes; default 3
+	noSurge      bool          // maxSurge is 0
+	maxAway      int           // default: as the spec says
+	podsPerNode  int           // that fit on a worker; default 110
+	restricted   bool          // Muster has the narrowest Kubernetes role
+	bootTime     time.Duration // of a new instance; default up to 10 s
+	workloads    []workloadtest.Workload
+}
+
+// appSetup is a setup with simulated workloads, and the plan of its migration.
+type appSetup struct {
+	*setup
+	appCluster
+	aws  kopstest.FakeAWS
+	apps *workloadtest.Cluster
+	file plan.File
+}
+
+// setupWithApps returns a cluster whose workloads have been running for an hour. Call it in a synctest bubble.
+func setupWithApps(t *testing.T, c appCluster) *appSetup {
+	t.Helper()
+	c.workers, c.controlPlane = cmp.Or(c.workers, 2), cmp.Or(c.controlPlane, 3)
+
+	s, aws := setupWithoutBoots(t, &mem.Store{Name: "kops-state"}, nil, "")
+	err := aws.Change(t.Context(), func(st *kopstest.FakeState) error {
+		st.Groups[0].Size, st.Instances = c.controlPlane, st.Instances[3-c.controlPlane:]
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.editObject("instancegroup/"+controlPlaneGroup, "minSize: 2", fmt.Sprint("minSize: ", c.controlPlane))
+
+	s.resizeWorkers(aws, c.workers)
+	if c.noSurge {
+		s.editObject("instancegroup/nodes-a", "  role:", "  rollingUpdate: {maxSurge: 0}\n  role:")
+	}
+
+	a := &appSetup{setup: s, appCluster: c, aws: aws}
+	a.startApps(&kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Every: 10 * time.Second})
+	a.file = s.planFor(plan.Options{To: cluster.None, MaxAway: limit.Amount{N: c.maxAway}})
+
+	return a
+}
+
+// startApps boots the machines, and starts the workloads on them. The booter does not see their pods.
+func (a *appSetup) startApps(booter *kopstest.Booter) {
+	a.t.Helper()
+
+	var started atomic.Bool
+	booter.Kube, booter.NoWebPods = a.kube.Client(a.t), true
+	booter.EditNode = func(g cloud.Group, n *corev1.Node) { a.describeNode(g, n, !started.Load()) }
+	a.runBooter(booter)
+	started.Store(true)
+
+	if a.bootTime > 0 {
+		a.slowBoots(a.bootTime)
+	}
+
+	a.apps = workloadtest.Start(a.kube, a.seed, a.workloads...)
+	if a.restricted {
+		a.apps.Forbid(workloadtest.RestrictedRole)
+	}
+}
+
+// describeNode gives a Node what the scheduler reads.
+func (c appCluster) describeNode(g cloud.Group, n *corev1.Node, isOld bool) {
+	labels := map[string]string{corev1.LabelHostname: n.Name, corev1.LabelTopologyZone: "us-east-1a"}
+	maps.Copy(labels, n.Labels)
+	n.Labels, n.CreationTimestamp = labels, metav1.Now()
+
+	if isOld {
+		n.CreationTimestamp = metav1.NewTime(time.Now().Add(-24 * time.Hour))
+	}
+
+	if g.Role == cluster.RoleControlPlane {
+		n.Labels["node-role.kubernetes.io/control-plane"] = ""
+		n.Spec.Taints = []corev1.Taint{{Key: "node-role.kubernetes.io/control-plane", Effect: corev1.TaintEffectNoSchedule}}
+		return
+	}
+
+	n.Status.Allocatable = corev1.ResourceList{corev1.ResourcePods: *resource.NewQuantity(int64(cmp.Or(c.podsPerNode, 110)), resource.DecimalSI)}
+	if isOld {
+		maps.Copy(n.Labels, oldLabel)
+		n.Labels[corev1.LabelTopologyZone] = oldZone
+	}
+}
+
+// useDefaults gives an executor the defaults of the command's flags.
+func useDefaults(c *kopsexec.Config) {
+	c.JoinWithin, c.DrainWithin, c.Poll = 0, 0, 0
+	c.MinReady, c.PostDrainDelay = 10*time.Second, 5*time.Second
+}
+
+// connect makes an executor use the simulated workloads, with the command's defaults.
+func (a *appSetup) connect(c *kopsexec.Config) {
+	useDefaults(c)
+	c.Kube = a.apps.Client(a.t)
+	c.Machines = spy{c.Machines, func(call, id string) {
+		if call == "terminate" {
+			a.apps.Terminate(id)
+		}
+	}}
+}
+
+// pass runs the migration or its rollback in a new process, with every step approved. change may be nil.
+func (a *appSetup) pass(direction journal.Direction, change func(*kopsexec.Config)) (reconcile.Result, *trace) {
+	a.t.Helper()
+
+	return a.reconcileOnce(a.file, reconcile.Config{Direction: direction}, func(c *kopsexec.Config) {
+		a.connect(c)
+		if change != nil {
+			change(c)
+		}
+	})
+}
+
+// wantEnd fails the test unless a pass ends as expected.
+func (a *appSetup) wantEnd(ended string, direction journal.Direction, change func(*kopsexec.Config)) (reconcile.Result, *trace) {
+	a.t.Helper()
+
+	result, progress := a.pass(direction, change)
+	if result.Ended != ended {
+		a.t.Fatalf("%s in %s: %s; want %s\n%s\n%s", result.Ended, result.StepID, result.Why, ended, a.describePods(a.t.Context()), progress)
+	}
+
+	return result, progress
+}
+
+// describePods lists the pods of the workloads that are not ready, for the message of a failed test.
+func (a *appSetup) describePods(ctx context.Context) string {
+	pods, err := a.apps.Client(a.t).CoreV1().Pods("").List(ctx, metav1.ListOptions{LabelSelector: "app", FieldSelector: "status.phase!=Succeeded"})
+	if err != nil {
+		return err.Error()
+	}
+
+	var text strings.Builder
+	for _, p := range pods.Items {
+		for _, c := range p.Status.Conditions {
+			if c.Status != corev1.ConditionTrue {
+				fmt.Fprintf(&text, "pod %s on %q: %s for %s\n", p.Name, p.Spec.NodeName, c.Message, time.Since(c.LastTransitionTime.Time))
+				break
+			}
+		}
+	}
+
+	return text.String()
+}
+
+func TestAMigrationMovesEveryWorkloadToNewNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := setupWithApps(t, appCluster{workloads: []workloadtest.Workload{
+			{Name: "web", Replicas: 4, Startup: 30 * time.Second, Budget: &workloadtest.Budget{MaxUnavailable: 1}},
+			{Name: "db", Kind: workloadtest.StatefulSet, Replicas: 2, Shutdown: 20 * time.Second},
+		}})
+
+		a.wantEnd(runstate.EndedDone, journal.Forward, nil)
+
+		for _, w := range a.workloads {
+			record := a.apps.Record(w.Key())
+			if record.Ready != w.Replicas || !record.Proven || record.Evictions < w.Replicas {
+				t.Errorf("%s: %+v", w.Key(), record)
+			}
+		}
+	})
+}

@@ -1,0 +1,131 @@
+package workloadtest
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+)
+
+// Request is a request for a resource, as an authorizer sees it.
+type Request struct {
+	Verb, Group, Resource, Subresource, Namespace, Name string
+}
+
+// Forbid makes the cluster answer 403 to the requests for which forbids is true, and deny them in access reviews. nil allows all.
+func (c *Cluster) Forbid(forbids func(Request) bool) {
+	defer c.enter()()
+	c.forbids = forbids
+}
+
+// RestrictedRole forbids what the narrowest role for a migration does not allow: outside kube-system it cannot read events or the
+// owners of pods, and can evict pods but not delete them.
+func RestrictedRole(r Request) bool {
+	if r.Namespace == metav1.NamespaceSystem {
+		return false
+	}
+
+	isRead := r.Verb == "get" || r.Verb == "list"
+	switch r.Resource {
+	case "pods":
+		return !isRead && r.Subresource != "eviction"
+	case "events":
+		return true
+	}
+
+	for _, kind := range ownerKinds {
+		if r.Resource == kind.resource() {
+			return true
+		}
+	}
+
+	return false
+}
+
+// parseRequest returns what a request asks for. Its Resource is empty for discovery and other plain URLs.
+func parseRequest(r *http.Request) Request {
+	var asked Request
+
+	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
+	switch {
+	case parts[0] == "api" && len(parts) > 2:
+		parts = parts[2:]
+	case parts[0] == "apis" && len(parts) > 3:
+		asked.Group, parts = parts[1], parts[3:]
+	default:
+		return asked
+	}
+
+	if parts[0] == "namespaces" && len(parts) > 2 {
+		asked.Namespace, parts = parts[1], parts[2:]
+	}
+	parts = append(parts, "", "")
+	asked.Resource, asked.Name, asked.Subresource = parts[0], parts[1], parts[2]
+
+	asked.Verb = strings.ToLower(r.Method)
+	switch {
+	case r.Method == http.MethodPost:
+		asked.Verb = "create"
+	case r.Method == http.MethodPut:
+		asked.Verb = "update"
+	case r.Method == http.MethodGet && asked.Name == "":
+		asked.Verb = "list"
+	case r.Method == http.MethodDelete && asked.Name == "":
+		asked.Verb = "deletecollection"
+	}
+
+	return asked
+}
+
+// deny answers a request that is forbidden, or the access review of one, and reports whether it has done so.
+func (c *Cluster) deny(w http.ResponseWriter, r *http.Request) bool {
+	c.mu.Lock()
+	forbids := c.forbids
+	c.mu.Unlock()
+
+	if forbids == nil {
+		return false
+	}
+
+	asked := parseRequest(r)
+	if asked.Resource == "selfsubjectaccessreviews" {
+		return denyInReview(w, r, forbids)
+	}
+	if asked.Resource == "" || !forbids(asked) {
+		return false
+	}
+
+	// apiserver:pkg/endpoints/handlers/responsewriters/errors.go
+	scope := "at the cluster scope"
+	if asked.Namespace != "" {
+		scope = fmt.Sprintf("in the namespace %q", asked.Namespace)
+	}
+	why := fmt.Errorf("User %q cannot %s resource %q in API group %q %s", "operator", asked.Verb, asked.Resource, asked.Group, scope) //nolint:staticcheck // Kubernetes's text
+	writeAnswer(w, apierrors.NewForbidden(schema.GroupResource{Group: asked.Group, Resource: asked.Resource}, asked.Name, why))
+
+	return true
+}
+
+func denyInReview(w http.ResponseWriter, r *http.Request, forbids func(Request) bool) bool {
+	body, _ := io.ReadAll(r.Body) // it is in memory
+	r.Body = io.NopCloser(bytes.NewReader(body))
+
+	var review struct {
+		Spec struct{ ResourceAttributes Request }
+	}
+	err := json.Unmarshal(body, &review)
+	if err != nil || !forbids(review.Spec.ResourceAttributes) {
+		return false
+	}
+
+	w.WriteHeader(http.StatusCreated)
+	_ = json.NewEncoder(w).Encode(jsonObject{"status": jsonObject{"allowed": false}}) // into memory
+
+	return true
+}

@@ -1,0 +1,195 @@
+package workloadtest
+
+import (
+	"slices"
+	"time"
+)
+
+// Record is what has happened to a workload since [Start]. A pod counts as ready here if it really works: it is Ready, is not being
+// deleted, is not about to crash, and its machine runs.
+type Record struct {
+	Replicas     int // that the workload wants now
+	Ready        int
+	ReadyAtStart int
+	LeastReady   int
+	Evictions    int // of ready pods
+	// Proven is true once a pod has been ready on a new node.
+	Proven bool
+	// MostMissingUnproven is the highest number of evicted pods that were missing at once before that. An eviction does not raise it
+	// if all missing pods are from the same node and have no node to go to, since that node could not be drained otherwise.
+	MostMissingUnproven int
+}
+
+// Termination is the end of a node's machine.
+type Termination struct {
+	Node    string
+	At      time.Time
+	Missing []Missing
+	// Undrained has the ready pods that ended with the machine, apart from those of DaemonSets and Jobs.
+	Undrained []string
+	// Overtaken has the workloads that still missed pods of terminated nodes when the first pod was evicted from this one.
+	Overtaken []string
+}
+
+// Missing counts the ready pods that were evicted from a node, and that their workload had not got back at the node's termination.
+// The pods of a workload are interchangeable, so a pod counts only if no eviction from another node can account for it. A workload
+// that has been scaled down misses fewer. Jobs and pods without a controller are never missing.
+type Missing struct {
+	Workload string
+	Pods     int
+	// WithoutNode is how many of them only waited for a node to go to.
+	WithoutNode int
+}
+
+// Record returns the record of a workload.
+func (c *Cluster) Record(key string) Record {
+	defer c.enter()()
+
+	w := c.mustFind(key)
+	record := w.record
+	record.Replicas = w.Replicas
+
+	return record
+}
+
+// Terminations returns the terminations so far, in order.
+func (c *Cluster) Terminations() []Termination {
+	defer c.enter()()
+	return slices.Clone(c.terminations)
+}
+
+// Terminate ends the machine of a node. The deletion of its Node does the same, but comes later.
+func (c *Cluster) Terminate(name string) {
+	defer c.enter()()
+
+	n := c.nodeByName[name]
+	if n != nil {
+		c.terminate(n)
+	}
+}
+
+func (c *Cluster) terminate(n *node) {
+	if n.terminated {
+		return
+	}
+	n.terminated = true
+
+	t := Termination{Node: n.name, At: c.now, Overtaken: n.overtaken}
+	for _, w := range c.workloads {
+		missing := w.missingFrom(n)
+		if missing == 0 {
+			delete(w.evictedFrom, n)
+			continue
+		}
+
+		w.evictedFrom[n] = missing
+		t.Missing = append(t.Missing, Missing{Workload: w.Key(), Pods: missing, WithoutNode: min(missing, w.countWithoutNode())})
+	}
+
+	for _, p := range n.pods {
+		if p.works && p.workload.replacesPods() {
+			t.Undrained = append(t.Undrained, p.key)
+		}
+		p.setWorks(false)
+	}
+
+	c.terminations = append(c.terminations, t)
+}
+
+// replacesPods reports whether a workload is meant to get an evicted pod back on another node.
+func (w *workload) replacesPods() bool {
+	return w.Kind == Deployment || w.Kind == ReplicaSet || w.Kind == StatefulSet || w.Kind == Custom
+}
+
+func (w *workload) missingFrom(n *node) int {
+	missing := w.missing
+	for other, evicted := range w.evictedFrom {
+		if other != n {
+			missing -= evicted
+		}
+	}
+
+	return max(0, min(missing, w.evictedFrom[n]))
+}
+
+// countWithoutNode counts the pods that fit on no node, and those that a StatefulSet does not create before them.
+func (w *workload) countWithoutNode() int {
+	count := 0
+	for _, p := range w.pods {
+		if p.node == nil && p.schedulingFailures > 0 {
+			count++
+		}
+	}
+
+	if w.Kind == StatefulSet && count > 0 {
+		count += max(0, w.Replicas-len(w.pods))
+	}
+
+	return count
+}
+
+// noteDrain takes note of the first eviction from a node.
+func (c *Cluster) noteDrain(n *node) {
+	if n == nil || n.draining || !n.cordoned {
+		return
+	}
+	n.draining = true
+
+	for _, w := range c.workloads {
+		for from := range w.evictedFrom {
+			if from.terminated && w.missingFrom(from) > 0 {
+				n.overtaken = append(n.overtaken, w.Key())
+				break
+			}
+		}
+	}
+}
+
+// noteEviction enters a pod in the account that a client is about to evict or delete.
+func (p *pod) noteEviction() {
+	w := p.workload
+	if !p.works {
+		return
+	}
+
+	w.record.Evictions++
+	if !w.replacesPods() {
+		return
+	}
+
+	unavoidable := w.missing > 0 && w.missingFrom(p.node) == w.missing && w.countWithoutNode() >= w.missing
+	w.missing++
+	w.evictedFrom[p.node]++
+	p.setWorks(false)
+
+	if !w.record.Proven && !unavoidable {
+		w.record.MostMissingUnproven = max(w.record.MostMissingUnproven, w.missing)
+	}
+}
+
+func (p *pod) setWorks(works bool) {
+	if p.works == works {
+		return
+	}
+	p.works = works
+
+	w := p.workload
+	if works {
+		w.record.Ready++
+		w.record.Proven = w.record.Proven || p.node.isNew
+		w.missing--
+	} else {
+		w.record.Ready--
+		w.record.LeastReady = min(w.record.LeastReady, w.record.Ready)
+	}
+
+	w.settleAccount()
+}
+
+// settleAccount forgets the missing pods that the workload no longer wants.
+func (w *workload) settleAccount() {
+	w.missing = max(0, min(w.missing, w.Replicas-w.record.Ready))
+	if w.missing == 0 {
+		clear(w.evictedFrom)
+	}
+}

@@ -1,0 +1,366 @@
+package workloadtest
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// pod is a Pod with its state.
+type pod struct {
+	corev1.Pod
+	key      string
+	encoded  []byte // in protobuf; nil after a change
+	workload *workload
+	owner    *object
+	revision int
+	node     *node
+	gone     bool
+	works    bool // see [Record]
+
+	schedulingFailures int
+	scheduleAfter      time.Time
+	failures           int // of its attempts to start
+}
+
+// The back-off of image pulls and of restarts (pkg/kubelet/kubelet.go).
+const (
+	firstBackOff   = 10 * time.Second
+	longestBackOff = 5 * time.Minute
+)
+
+const (
+	containerName = "main"
+	// resync is when the kubelet looks again at a pod that it could not start: after 10 s with jitter (pkg/kubelet/pod_workers.go).
+	resync      = 12 * time.Second
+	probePeriod = 10 * time.Second
+	crashAfter  = 3 * time.Second
+)
+
+func (p *pod) image() string { return p.Spec.Containers[0].Image }
+
+func (p *pod) container() *corev1.ContainerStatus { return &p.Status.ContainerStatuses[0] }
+
+func (p *pod) reference() corev1.ObjectReference {
+	return corev1.ObjectReference{APIVersion: "v1", Kind: "Pod", Namespace: p.Namespace, Name: p.Name, UID: p.UID}
+}
+
+func (p *pod) isReady() bool {
+	return len(p.Status.ContainerStatuses) > 0 && p.container().Ready
+}
+
+// searchPods returns the place of a key among the pods.
+func (c *Cluster) searchPods(key string) int {
+	at, _ := slices.BinarySearchFunc(c.pods, key, func(p *pod, key string) int { return strings.Compare(p.key, key) })
+	return at
+}
+
+func (c *Cluster) findPod(namespace, name string) *pod {
+	key := namespace + "/" + name
+
+	at := c.searchPods(key)
+	if at == len(c.pods) || c.pods[at].key != key {
+		return nil
+	}
+
+	return c.pods[at]
+}
+
+// touch gives a changed pod a new resource version, and tells its controller.
+func (c *Cluster) touch(p *pod) {
+	c.serial++
+	p.ResourceVersion, p.encoded = strconv.Itoa(c.serial), nil
+	c.queueSync(p.workload)
+}
+
+// whileAlive calls do after a delay, unless the pod has been deleted or its machine has ended by then.
+func (c *Cluster) whileAlive(p *pod, delay time.Duration, do func()) {
+	c.after(delay, func() {
+		hasLostMachine := p.node != nil && p.node.terminated
+		if !p.gone && p.DeletionTimestamp == nil && !hasLostMachine {
+			do()
+		}
+	})
+}
+
+func (c *Cluster) setCondition(p *pod, kind corev1.PodConditionType, holds bool, reason, message string) {
+	defer c.touch(p)
+
+	condition := corev1.PodCondition{Type: kind, Status: corev1.ConditionFalse, Reason: reason, Message: message, LastTransitionTime: metav1.NewTime(c.now)}
+	if holds {
+		condition.Status = corev1.ConditionTrue
+	}
+
+	for i, old := range p.Status.Conditions {
+		if old.Type != kind {
+			continue
+		}
+
+		if old.Status == condition.Status {
+			condition.LastTransitionTime = old.LastTransitionTime
+		}
+		p.Status.Conditions[i] = condition
+
+		return
+	}
+
+	p.Status.Conditions = append(p.Status.Conditions, condition)
+}
+
+// setContainer reports the container's state, and the conditions that follow from it (pkg/kubelet/status/generate.go).
+func (c *Cluster) setContainer(p *pod, state corev1.ContainerState, ready bool) {
+	status := p.container()
+	status.State, status.Ready, status.Started = state, ready, new(state.Running != nil)
+
+	reason, message := "", ""
+	switch {
+	case p.Status.Phase == corev1.PodSucceeded:
+		reason = "PodCompleted"
+	case !ready:
+		reason, message = "ContainersNotReady", "containers with unready status: ["+containerName+"]"
+	}
+
+	c.setCondition(p, corev1.PodReady, ready, reason, message)
+	c.setCondition(p, corev1.ContainersReady, ready, reason, message)
+}
+
+func (c *Cluster) setWaiting(p *pod, reason, message string) {
+	c.setContainer(p, corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}, false)
+}
+
+// suffers reports whether a fault hits a pod now.
+func (c *Cluster) suffers(p *pod, fault Fault) bool {
+	w := p.workload
+
+	hasPassed := w.FaultAttempts > 0 && p.failures >= w.FaultAttempts
+	if w.Fault != fault || hasPassed {
+		return false
+	}
+
+	return w.FaultEverywhere || p.node.isNew || fault == ImageNotFound && c.began
+}
+
+func (c *Cluster) admit(p *pod) {
+	p.Status.StartTime = new(metav1.NewTime(c.now))
+	p.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: containerName, Image: p.image()}}
+	c.setCondition(p, corev1.PodInitialized, true, "", "")
+	c.setWaiting(p, "ContainerCreating", "")
+
+	c.prepare(p)
+}
+
+// prepare sets up a pod's volumes and its sandbox. Their failures show only in events
+// (pkg/volume/util/operationexecutor/operation_generator.go, pkg/kubelet/kuberuntime/kuberuntime_manager.go).
+func (c *Cluster) prepare(p *pod) {
+	// pkg/util/goroutinemap/exponentialbackoff/exponential_backoff.go
+	delay := backOff(p.failures+1, 500*time.Millisecond, 2*time.Minute+2*time.Second)
+
+	var message string
+	switch {
+	case c.suffers(p, AttachFails):
+		message = `AttachVolume.Attach failed for volume "data" : rpc error: code = Internal desc = Could not attach volume: UnauthorizedOperation`
+	case c.suffers(p, MountFails):
+		message = `MountVolume.SetUp failed for volume "certs" : hostPath type check failed: /etc/company/certs is not a directory`
+	case c.suffers(p, SandboxFails):
+		message = `Failed to create pod sandbox: rpc error: code = Unknown desc = failed to setup network for sandbox: failed to assign an IP address to container`
+		delay = resync
+	default:
+		c.pull(p)
+		return
+	}
+
+	p.failures++
+	c.warn(p.reference(), string(p.workload.Fault), message)
+	c.whileAlive(p, delay, func() { c.prepare(p) })
+}
+
+// pull gets the image unless the node has it, as the policy IfNotPresent does (pkg/kubelet/images/image_manager.go).
+func (c *Cluster) pull(p *pod) {
+	image := p.image()
+	if p.node.images[image] {
+		c.startContainer(p)
+		return
+	}
+
+	if !c.suffers(p, ImageNotFound) {
+		c.whileAlive(p, p.workload.Pull, func() {
+			p.node.images[image] = true
+			c.startContainer(p)
+		})
+		return
+	}
+
+	p.failures++
+	failure := fmt.Sprintf("rpc error: code = NotFound desc = failed to pull and unpack image %[1]q: failed to resolve reference %[1]q: %[1]s: not found", image)
+	c.setWaiting(p, "ErrImagePull", failure)
+	c.warn(p.reference(), "Failed", fmt.Sprintf("Failed to pull image %q: %s", image, failure))
+	c.warn(p.reference(), "Failed", "Error: ErrImagePull")
+
+	c.whileAlive(p, time.Second, func() {
+		c.setWaiting(p, "ImagePullBackOff", fmt.Sprintf("Back-off pulling image %q: ErrImagePull: %s", image, failure))
+		c.warn(p.reference(), "Failed", "Error: ImagePullBackOff")
+	})
+	c.whileAlive(p, backOff(p.failures, firstBackOff, longestBackOff), func() { c.pull(p) })
+}
+
+// startContainer creates and starts the container (pkg/kubelet/kuberuntime/kuberuntime_container.go).
+func (c *Cluster) startContainer(p *pod) {
+	if c.suffers(p, CreateContainerError) {
+		const failure = "failed to generate container spec: failed to generate apparmor spec opts: apparmor profile not found company-default"
+
+		p.failures++
+		c.setWaiting(p, "CreateContainerError", failure)
+		c.warn(p.reference(), "Failed", "Error: "+failure)
+		c.whileAlive(p, resync, func() { c.startContainer(p) })
+
+		return
+	}
+
+	p.Status.Phase = corev1.PodRunning
+	if p.container().LastTerminationState.Terminated != nil {
+		p.container().RestartCount++
+	}
+
+	if c.suffers(p, RunContainerError) {
+		const failure = `failed to create containerd task: OCI runtime create failed: error setting cgroup config: no such file or directory`
+
+		c.setWaiting(p, "RunContainerError", failure)
+		c.warn(p.reference(), "Failed", "Error: "+failure)
+		c.restart(p, corev1.ContainerStateTerminated{ExitCode: 128, Reason: "StartError", Message: failure, FinishedAt: metav1.NewTime(c.now)})
+
+		return
+	}
+
+	c.runContainer(p)
+}
+
+func (c *Cluster) runContainer(p *pod) {
+	w, started := p.workload, metav1.NewTime(c.now)
+	c.setContainer(p, corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: started}}, w.NoProbe)
+
+	if c.suffers(p, Crash) {
+		c.whileAlive(p, crashAfter, func() {
+			exit := corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", StartedAt: started, FinishedAt: metav1.NewTime(c.now)}
+			c.setContainer(p, corev1.ContainerState{Terminated: &exit}, false)
+			c.restart(p, exit)
+		})
+		return
+	}
+
+	if w.NoProbe {
+		p.setWorks(true)
+	} else {
+		c.probe(p, c.now.Add(w.Startup))
+	}
+
+	if w.Kind == Job || w.Kind == CronJob {
+		c.whileAlive(p, w.RunFor, func() { c.complete(p, started) })
+	}
+}
+
+// restart starts a container again: the first time at once, and then after a back-off (doBackOff in kuberuntime_manager.go).
+func (c *Cluster) restart(p *pod, exit corev1.ContainerStateTerminated) {
+	p.failures++
+
+	c.whileAlive(p, time.Second, func() {
+		p.container().LastTerminationState = corev1.ContainerState{Terminated: &exit}
+		if p.failures == 1 {
+			c.startContainer(p)
+			return
+		}
+
+		delay := backOff(p.failures-1, firstBackOff, longestBackOff)
+		subject := fmt.Sprintf("%s_%s(%s)", p.Name, p.Namespace, p.UID)
+		c.setWaiting(p, "CrashLoopBackOff", fmt.Sprintf("back-off %s restarting failed container=%s pod=%s", delay, containerName, subject))
+		c.warn(p.reference(), "BackOff", fmt.Sprintf("Back-off restarting failed container %s in pod %s", containerName, subject))
+		c.whileAlive(p, delay, func() { c.startContainer(p) })
+	})
+}
+
+// probe runs the readiness probe until it succeeds. A pod that is merely slow gets the same events as one that never will be ready
+// (pkg/kubelet/prober/prober.go).
+func (c *Cluster) probe(p *pod, readyAt time.Time) {
+	if p.Status.Phase != corev1.PodRunning {
+		return
+	}
+
+	delay := min(probePeriod, readyAt.Sub(c.now))
+	if delay <= 0 && !c.suffers(p, NeverReady) {
+		c.setContainer(p, p.container().State, true)
+		p.setWorks(true)
+		return
+	}
+
+	if delay <= 0 {
+		delay = probePeriod
+	}
+	c.warn(p.reference(), "Unhealthy", "Readiness probe failed: HTTP probe failed with statuscode: 503")
+	c.whileAlive(p, delay, func() { c.probe(p, readyAt) })
+}
+
+func (c *Cluster) complete(p *pod, started metav1.Time) {
+	p.Status.Phase = corev1.PodSucceeded
+	exit := corev1.ContainerStateTerminated{Reason: "Completed", StartedAt: started, FinishedAt: metav1.NewTime(c.now)}
+	c.setContainer(p, corev1.ContainerState{Terminated: &exit}, false)
+	p.setWorks(false)
+
+	p.owner.succeeded++
+	p.reserve(-1)
+	c.retryUnschedulable()
+}
+
+// deletePod begins a graceful deletion. A pod without a node, or one that has finished, is gone at once (CheckGracefulDelete in
+// pkg/registry/core/pod/strategy.go). Any other stays as it is, even Ready, until its container has stopped.
+func (c *Cluster) deletePod(p *pod) {
+	if p.node == nil || p.Status.Phase == corev1.PodSucceeded {
+		c.removePod(p)
+		return
+	}
+	if p.DeletionTimestamp != nil {
+		return
+	}
+
+	grace := *p.Spec.TerminationGracePeriodSeconds
+	p.DeletionGracePeriodSeconds = &grace
+	p.DeletionTimestamp = new(metav1.NewTime(c.now.Add(time.Duration(grace) * time.Second)))
+	p.setWorks(false)
+	c.touch(p)
+
+	shutdown := time.Second
+	if len(p.Status.ContainerStatuses) > 0 && p.container().State.Running != nil {
+		shutdown = p.workload.Shutdown
+	}
+	c.after(shutdown, func() {
+		if !p.node.terminated {
+			c.removePod(p)
+		}
+	})
+}
+
+func (c *Cluster) removePod(p *pod) {
+	if p.gone {
+		return
+	}
+	p.gone = true
+	p.setWorks(false)
+
+	at := c.searchPods(p.key)
+	c.pods = slices.Delete(c.pods, at, at+1)
+	p.workload.pods = without(p.workload.pods, p)
+	c.queueSync(p.workload)
+
+	if p.node == nil {
+		return
+	}
+
+	p.node.pods = without(p.node.pods, p)
+	if p.Status.Phase != corev1.PodSucceeded {
+		p.reserve(-1)
+		c.retryUnschedulable()
+	}
+}

@@ -1,0 +1,301 @@
+// Package workloadtest simulates what Kubernetes does with workloads: their controllers, the scheduler, the kubelets, and evictions
+// with PodDisruptionBudgets. A [Cluster] stands in front of a [kubetest.Server], which keeps the Nodes and all other pods.
+//
+// It also keeps its own account of the pods that evictions have taken away, by which a test judges the client: see [Cluster.Record]
+// and [Cluster.Terminations]. That account knows which pods really work, which the API does not always show.
+//
+// The simulation has no goroutine and no timer. Each call first works off what has become due since the last one, so idle time
+// costs nothing in a synctest bubble. Files that comments cite are those of Kubernetes v1.34.3. Errors of container runtimes,
+// network plugins and volume drivers are examples, since Kubernetes only passes them on.
+//
+// It has no watches, no preemption and no init containers, and its workloads are outside kube-system.
+package workloadtest
+
+import (
+	"cmp"
+	"container/heap"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/muster-dev/muster/internal/testing/kubetest"
+)
+
+// Kind is the kind of a workload's top object.
+type Kind string
+
+// The kinds of workloads.
+const (
+	Deployment  Kind = "Deployment"
+	ReplicaSet  Kind = "ReplicaSet"
+	StatefulSet Kind = "StatefulSet"
+	DaemonSet   Kind = "DaemonSet"
+	Job         Kind = "Job"
+	CronJob     Kind = "CronJob"
+	// Custom is a resource of db.example.com/v1 that owns its pods directly. Their names are stable, and its operator creates a
+	// successor only when the old pod is gone.
+	Custom Kind = "Database"
+	// BarePod has no controller.
+	BarePod Kind = "Pod"
+)
+
+// Workload describes an application. Its pods have one container, main, and the label app with the workload's name.
+type Workload struct {
+	Kind      Kind   // default Deployment
+	Namespace string // default shop
+	Name      string
+	Replicas  int // default 1; a DaemonSet and a CronJob ignore it
+
+	MilliCPU     int64             // that a pod requests; default 100
+	NodeSelector map[string]string // default none
+	OnePerNode   bool              // required anti-affinity by hostname
+	VolumeZone   string            // the zone of each pod's PersistentVolume; default no volume
+
+	Pull     time.Duration // to pull the image on a node that lacks it; default 0
+	Startup  time.Duration // from the container's start until it is ready; default 0
+	Shutdown time.Duration // from a pod's deletion until it is gone; default 0
+	NoProbe  bool          // without a readiness probe, a pod is Ready whenever its container runs
+	Lag      time.Duration // until the controller reacts to a change; default 50 ms
+
+	// Fault keeps pods from starting on the nodes that join after [Start]. Default none.
+	Fault Fault
+	// FaultEverywhere extends the fault to all nodes, and to the time before [Start].
+	FaultEverywhere bool
+	// FaultAttempts limits the fault to a pod's first attempts. Default 0: it lasts. [NeverReady] ignores it.
+	FaultAttempts int
+
+	// MaxSurge and MaxUnavailable are those of a Deployment, in pods. If both are 0, both are 25 %.
+	MaxSurge, MaxUnavailable int
+	// RolloutEvery is the time between two new images of a Deployment or StatefulSet. Default never.
+	RolloutEvery time.Duration
+	Autoscaler   *Autoscaler // default none
+	Budget       *Budget     // default none
+
+	RunFor time.Duration // until a pod of a Job or CronJob has succeeded
+	Every  time.Duration // between two Jobs of a CronJob; required there
+
+	HidesReplicas bool // a Custom resource has no spec.replicas
+	HasScale      bool // a Custom resource has the subresource scale
+}
+
+// Key returns NAMESPACE/NAME, by which a [Cluster] knows the workload.
+func (w Workload) Key() string { return cmp.Or(w.Namespace, "shop") + "/" + w.Name }
+
+// Autoscaler sets a workload's replicas to a random number from Min to Max, again and again.
+type Autoscaler struct {
+	Min, Max int
+	Every    time.Duration
+}
+
+// Budget is a PodDisruptionBudget with the workload's name. MinAvailable counts if it is not 0.
+type Budget struct{ MinAvailable, MaxUnavailable int }
+
+// Fault is a reason why a pod does not start.
+type Fault string
+
+// The faults. A NodeSelector or a VolumeZone that no new node has are two more reasons.
+const (
+	// ImageNotFound removes the image from its registry. It also hits an old node that has never pulled the image.
+	ImageNotFound Fault = "ImageNotFound"
+	// Crash ends the container three seconds after each start.
+	Crash                Fault = "Crash"
+	NeverReady           Fault = "NeverReady"
+	SandboxFails         Fault = "FailedCreatePodSandBox"
+	MountFails           Fault = "FailedMount"
+	AttachFails          Fault = "FailedAttachVolume"
+	CreateContainerError Fault = "CreateContainerError"
+	RunContainerError    Fault = "RunContainerError"
+	// CreationDenied makes a webhook deny each pod after [Start], whatever its node would be.
+	CreationDenied Fault = "FailedCreate"
+)
+
+// Cluster is a cluster's API with simulated workloads. It is safe for concurrent use, and an [http.RoundTripper].
+type Cluster struct {
+	server *kubetest.Server
+	mux    *http.ServeMux
+
+	mu     sync.Mutex // guards what follows; the server is never called under it
+	now    time.Time  // of the simulation, which lags until the next call
+	began  bool       // the time before Start is over
+	agenda agenda
+	random *rand.Rand
+	serial int // of UIDs, resource versions and entries of the agenda
+
+	workloads     []*workload
+	nodes         []*node // that are registered, in the order of their arrival
+	nodeByName    map[string]*node
+	pods          []*pod // sorted by key
+	unschedulable []*pod
+	events        []*corev1.Event
+	eventByKey    map[eventKey]*corev1.Event
+
+	forbids      func(Request) bool
+	terminations []Termination
+}
+
+// age is how long the workloads have been running at [Start].
+const age = time.Hour
+
+// Start returns a cluster in which the workloads were created an hour ago, on the nodes that the server has now. These are the old
+// nodes. The seed decides names, ties of the scheduler, and what autoscalers do.
+func Start(server *kubetest.Server, seed uint64, workloads ...Workload) *Cluster {
+	c := &Cluster{
+		server: server, now: time.Now().Add(-age), random: rand.New(rand.NewPCG(seed, 100)),
+		nodeByName: map[string]*node{}, eventByKey: map[eventKey]*corev1.Event{},
+	}
+	c.mux = c.routes()
+	server.WatchNodes(c.observeNode)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for _, w := range workloads {
+		c.addWorkload(w)
+	}
+	c.advance()
+
+	c.began = true
+	for _, w := range c.workloads {
+		w.record.ReadyAtStart = w.record.Ready
+		w.record.LeastReady = w.record.Ready
+	}
+
+	return c
+}
+
+// Add creates a workload now.
+func (c *Cluster) Add(w Workload) {
+	defer c.enter()()
+	c.addWorkload(w)
+}
+
+// Scale sets the replicas of a workload.
+func (c *Cluster) Scale(key string, replicas int) {
+	defer c.enter()()
+	c.scale(c.mustFind(key), replicas)
+}
+
+// Rollout gives a Deployment or StatefulSet a new image.
+func (c *Cluster) Rollout(key string) {
+	defer c.enter()()
+	c.rollOut(c.mustFind(key))
+}
+
+// SetFault changes the fault of a workload, or ends it with "". Each pod notices that at its next attempt.
+func (c *Cluster) SetFault(key string, fault Fault) {
+	defer c.enter()()
+	c.mustFind(key).Fault = fault
+}
+
+// Pods returns copies of a workload's pods.
+func (c *Cluster) Pods(key string) []corev1.Pod {
+	defer c.enter()()
+
+	var copies []corev1.Pod
+	for _, p := range c.mustFind(key).pods {
+		copies = append(copies, *p.DeepCopy())
+	}
+
+	return copies
+}
+
+// enter locks the cluster and brings it up to the present. It returns the function that unlocks it.
+func (c *Cluster) enter() (leave func()) {
+	c.mu.Lock()
+	c.advance()
+
+	return c.mu.Unlock
+}
+
+func (c *Cluster) mustFind(key string) *workload {
+	for _, w := range c.workloads {
+		if w.Key() == key {
+			return w
+		}
+	}
+
+	panic("workloadtest: there is no workload " + key)
+}
+
+func (c *Cluster) newUID() types.UID {
+	c.serial++
+	return types.UID(fmt.Sprintf("00000000-0000-4000-8000-%012x", c.serial))
+}
+
+// randomText returns the kind of text that ends a generated name (apimachinery:pkg/util/rand/rand.go).
+func (c *Cluster) randomText(length int) string {
+	const alphabet = "bcdfghjklmnpqrstvwxz2456789"
+
+	text := make([]byte, length)
+	for i := range text {
+		text[i] = alphabet[c.random.IntN(len(alphabet))]
+	}
+
+	return string(text)
+}
+
+// advance does everything that is due, each thing at its own simulated time.
+func (c *Cluster) advance() {
+	present := time.Now()
+	for len(c.agenda) > 0 && !c.agenda[0].at.After(present) {
+		next := heap.Pop(&c.agenda).(entry)
+		c.now = next.at
+		next.do()
+	}
+
+	c.now = present
+}
+
+func (c *Cluster) after(delay time.Duration, do func()) {
+	c.serial++
+	heap.Push(&c.agenda, entry{at: c.now.Add(delay), serial: c.serial, do: do})
+}
+
+// every calls do periodically, the first time at a random moment of the first period.
+func (c *Cluster) every(period time.Duration, do func()) {
+	var repeat func()
+	repeat = func() {
+		do()
+		c.after(period, repeat)
+	}
+
+	c.after(time.Duration(c.random.Int64N(int64(period))), repeat)
+}
+
+// agenda is a heap of what is going to happen.
+type agenda []entry
+
+type entry struct {
+	at     time.Time
+	serial int
+	do     func()
+}
+
+func (a agenda) Len() int      { return len(a) }
+func (a agenda) Swap(i, j int) { a[i], a[j] = a[j], a[i] }
+func (a *agenda) Push(e any)   { *a = append(*a, e.(entry)) }
+
+func (a agenda) Less(i, j int) bool {
+	if a[i].at.Equal(a[j].at) {
+		return a[i].serial < a[j].serial
+	}
+
+	return a[i].at.Before(a[j].at)
+}
+
+func (a *agenda) Pop() any {
+	last := (*a)[len(*a)-1]
+	*a = (*a)[:len(*a)-1]
+
+	return last
+}
+
+// backOff returns the delay after a number of failures, which doubles from first up to longest.
+func backOff(failures int, first, longest time.Duration) time.Duration {
+	return min(first<<min(failures-1, 20), longest)
+}
