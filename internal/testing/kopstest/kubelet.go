@@ -57,6 +57,22 @@ func (b *Booter) kubelets(ctx context.Context, o *cloud.Observation, there map[s
 	return errors.Join(errs...)
 }
 
+// PlayKubelets lets the kubelets of the registered Nodes work once, for a test that registers Nodes itself instead of calling
+// [Booter.Run]. It needs only the field Kube.
+func (b *Booter) PlayKubelets(ctx context.Context) error {
+	nodes, err := b.Kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+
+	there := map[string]place{}
+	for i := range nodes.Items {
+		there[nodes.Items[i].Name] = place{node: &nodes.Items[i]}
+	}
+
+	return b.kubelets(ctx, &cloud.Observation{}, there, nil)
+}
+
 // heartbeat renews a node's status when it is due.
 func (b *Booter) heartbeat(ctx context.Context, n *corev1.Node) error {
 	at := slices.IndexFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool { return c.Type == corev1.NodeReady })

@@ -3,234 +3,62 @@
 package kopsexec_test
 
 import (
-	"context"
 	"fmt"
-	"io"
-	"math/rand/v2"
-	"net/http"
-	"path"
-	"slices"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
-	"time"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/rest"
-
-	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/kube/typed"
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
-	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/roll/limit"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
-	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
-
-const benchDrain = time.Minute
-
-// largeGroup replaces the workers of a setup by many, which cost little to observe. New ones boot in 2 to 4 minutes, and an
-// evicted pod takes a minute to stop.
-type largeGroup struct {
-	cloud.Provider
-	step.Machines
-	s *setup
-
-	apiRequests, cloudCalls atomic.Int64
-
-	mu        sync.Mutex // guards what follows
-	size      int
-	instances []cloud.Instance
-	rand      *rand.Rand
-	boots     []time.Duration // in the order of the launches
-}
-
-// fill makes the group's instances, which are like the setup's first worker.
-func (g *largeGroup) fill() {
-	g.instances = nil
-	first := g.s.group("nodes-a").Instances[0]
-	for n := range g.size {
-		first.ID = fmt.Sprintf("i-old-%04d", n)
-		g.instances = append(g.instances, first)
-	}
-}
-
-func (g *largeGroup) register(id string) {
-	g.s.kube.PutNode(kubetest.ReadyNode(id, "us-east-1a"))
-	g.s.kube.PutPod(kubetest.RunningPod("shop", "web-"+id, id, "web", nil))
-}
-
-func (g *largeGroup) Observe(ctx context.Context) (*cloud.Observation, error) {
-	o, err := g.Provider.Observe(ctx)
-	if err != nil {
-		return nil, err
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.cloudCalls.Add(1)
-	workers := &o.Groups[1]
-	workers.Min, workers.Max, workers.Desired, workers.Instances = g.size, g.size, g.size, slices.Clone(g.instances)
-	return o, nil
-}
-
-func (g *largeGroup) change(id string, change func(at int)) error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.cloudCalls.Add(1)
-	change(slices.IndexFunc(g.instances, func(i cloud.Instance) bool { return i.ID == id }))
-	return nil
-}
-
-func (g *largeGroup) Detach(_ context.Context, id string) error {
-	return g.change(id, func(at int) {
-		g.instances[at].Detached = true
-		i := cloud.Instance{ID: fmt.Sprintf("i-new-%04d", len(g.boots)), State: "running", Generation: cloud.GenerationNew, Launched: time.Now()}
-		boot := 2*time.Minute + time.Duration(g.rand.Int64N(int64(2*time.Minute)))
-		g.instances, g.boots = append(g.instances, i), append(g.boots, boot)
-		time.AfterFunc(boot, func() { g.register(i.ID) })
-	})
-}
-
-func (g *largeGroup) Deregister(_ context.Context, id string) error {
-	return g.change(id, func(int) {})
-}
-
-func (g *largeGroup) Terminate(_ context.Context, id string) error {
-	g.s.kube.RemoveNode(id)
-	return g.change(id, func(at int) { g.instances = slices.Delete(g.instances, at, at+1) })
-}
-
-func (g *largeGroup) RoundTrip(r *http.Request) (*http.Response, error) {
-	g.apiRequests.Add(1)
-	pod, eviction := strings.CutSuffix(r.URL.Path, "/eviction")
-	if !eviction {
-		return g.s.kube.RoundTrip(r)
-	}
-	time.AfterFunc(benchDrain, func() {
-		if err := g.s.kube.Client(g.s.t).CoreV1().Pods("shop").Delete(g.s.t.Context(), path.Base(pod), metav1.DeleteOptions{}); err != nil {
-			g.s.t.Error(err)
-		}
-	})
-	return &http.Response{StatusCode: http.StatusCreated, Body: io.NopCloser(strings.NewReader(""))}, nil
-}
-
-// idealSchedule returns how long the replacements take with no overhead at all: no validation, polling or delay. Its
-// batches grow as the roll's do.
-func idealSchedule(boots []time.Duration, most int) time.Duration {
-	var now time.Duration
-	var available, done []time.Duration // when each replacement that has begun gets there
-	reached := func(times []time.Duration) (n int) {
-		for _, t := range times {
-			if t <= now {
-				n++
-			}
-		}
-		return n
-	}
-	for {
-		for len(done) < len(boots) && len(done)-reached(done) < limit.Batch(reached(available), most) {
-			boot := boots[len(done)]
-			available, done = append(available, now+boot), append(done, now+boot+benchDrain)
-		}
-		if len(done) == len(boots) {
-			return slices.Max(done)
-		}
-		now = slices.Min(slices.DeleteFunc(slices.Concat(available, done), func(t time.Duration) bool { return t <= now }))
-	}
-}
-
-// stopAfter interrupts a run when a step has ended.
-type stopAfter struct {
-	*trace
-	step plan.StepID
-	stop func()
-	seen bool
-}
-
-func (p *stopAfter) Step(s plan.Planned) {
-	if p.seen {
-		p.stop()
-	}
-	p.seen = s.ID == p.step
-}
-
-type rollFigures struct {
-	took, ideal, estimate time.Duration
-	// flat is the ideal without a canary or growing batches.
-	flat time.Duration
-	// apiRequests and cloudCalls are for each replaced node. One observation of the cloud counts as one call.
-	apiRequests, cloudCalls float64
-}
-
-// measureRoll runs the steps canary and roll-workers in virtual time, at a limit of 10 % and with the command's defaults.
-func measureRoll(t *testing.T, workers int) (f rollFigures) {
-	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeSetup(t, nil, "")
-		g := &largeGroup{Provider: s.provider, Machines: s.operator, s: s, size: workers, rand: rand.New(rand.NewPCG(30, 4))}
-		options := plan.Options{To: cluster.None, MaxAway: limit.Amount{N: 10, Percent: true}}
-		small, large := s.planFor(options), *s
-		g.fill()
-		large.provider = g
-		for _, step := range large.planFor(options).Steps {
-			if step.ID == plan.StepCanary || step.ID == plan.StepRollWorkers {
-				f.estimate += time.Duration(step.Cost.Minutes) * time.Minute
-			}
-		}
-
-		s.reconcileOnce(small, reconcile.Config{Gates: s.until(small, numberOf(small, plan.StepUpdateWorkers))}, nil)
-		s.stopBooter()
-		g.fill()
-		for _, i := range g.instances {
-			g.register(i.ID)
-		}
-		g.cloudCalls.Store(0)
-		api, err := typed.New(&rest.Config{Host: "http://api.example.net", Transport: g})
-		if err != nil {
-			t.Fatal(err)
-		}
-		ctx, stop := context.WithCancel(t.Context())
-		defer stop()
-		began, progress := time.Now(), &trace{t: t}
-		r, _ := reconcile.Run(ctx, reconcile.Config{
-			Plan: small, Store: s.store, Owner: "test", Progress: &stopAfter{trace: progress, step: plan.StepRollWorkers, stop: stop},
-			Executor: s.executor(small, func(c *kopsexec.Config) {
-				c.Provider, c.Machines, c.Kube = g, g, api
-				c.JoinWithin, c.DrainWithin, c.Poll, c.MinReady, c.PostDrainDelay = 0, 0, 0, 10*time.Second, 5*time.Second
-			}),
-		})
-		if r.Ended != runstate.EndedInterrupted || len(g.boots) != workers || len(g.instances) != workers {
-			t.Fatalf("%+v; %d launched, %d running", r, len(g.boots), len(g.instances))
-		}
-		f.took, f.ideal = time.Since(began), idealSchedule(g.boots, workers/10)
-		for _, boot := range g.boots {
-			f.flat += (boot + benchDrain) / time.Duration(workers/10)
-		}
-		f.apiRequests, f.cloudCalls = float64(g.apiRequests.Load())/float64(workers), float64(g.cloudCalls.Load())/float64(workers)
-	})
-	return f
-}
 
 // TestBenchRoll is a part of make bench RUN=Roll. Its times are virtual, so its bounds hold on any machine.
 func TestBenchRoll(t *testing.T) {
-	var smaller rollFigures
-	for _, workers := range []int{30, 300, 3000} {
-		f := measureRoll(t, workers)
-		fmt.Printf("roll minutes-%d %.1f\nroll api-requests-per-node-%[1]d %.1[3]f\nroll cloud-calls-per-node-%[1]d %.1[4]f\n", workers, f.took.Minutes(), f.apiRequests, f.cloudCalls)
-		if workers > 30 && (f.apiRequests > smaller.apiRequests || f.cloudCalls > smaller.cloudCalls) {
+	var f rollFigures
+	for _, workers := range []int{smallestRoll, 100, 300} {
+		smaller := f
+		f = measureRoll(t, benchRoll{workers: workers, shutdown: benchDrain})
+
+		fmt.Printf("roll minutes-%d %.1f\n", workers, f.took.Minutes())
+		fmt.Printf("roll api-requests-per-node-%d %.1f\n", workers, f.apiRequests)
+		fmt.Printf("roll cloud-calls-per-node-%d %.1f\n", workers, f.cloudCalls)
+
+		grows := f.apiRequests > smaller.apiRequests || f.cloudCalls > smaller.cloudCalls
+		if workers > smallestRoll && grows {
 			t.Errorf("requests for each node grow at %d workers", workers)
 		}
-		if smaller = f; workers != 300 {
-			continue
+		if f.hasty > 0 {
+			t.Errorf("%d of %d workers were terminated before their pods were back", f.hasty, workers)
 		}
-		vsIdeal, estimate := f.took.Seconds()/f.ideal.Seconds(), f.estimate.Seconds()/f.took.Seconds()
-		fmt.Printf("roll vs-ideal %.2f\nroll vs-ideal-without-growth %.2f\nroll estimate-vs-run %.2f\n", vsIdeal, f.took.Seconds()/f.flat.Seconds(), estimate)
-		if vsIdeal > 1.3 || estimate < 0.8 || estimate > 1.2 {
-			t.Errorf("want at most 1.3 times the ideal schedule, and an estimate within 20 %%")
-		}
+	}
+
+	vsIdeal, estimate := f.took.Seconds()/f.ideal.Seconds(), f.estimate.Seconds()/f.took.Seconds()
+	fmt.Printf("roll vs-ideal %.2f\nroll vs-ideal-without-growth %.2f\nroll estimate-vs-run %.2f\n", vsIdeal, f.took.Seconds()/f.flat.Seconds(), estimate)
+	if vsIdeal > 1.3 || estimate < 0.8 || estimate > 1.2 {
+		t.Errorf("want at most 1.3 times the ideal schedule, and an estimate within 20 %%")
+	}
+
+	unwatched := measureRoll(t, benchRoll{workers: 300, shutdown: benchDrain, unwatched: true})
+	printWatchCost("", f, unwatched)
+	if f.took > unwatched.took*11/10 || f.mostInstances > unwatched.mostInstances {
+		t.Errorf("want the watch of workloads to add at most 10 %% to the time, and no instance")
+	}
+}
+
+// Pods that stop at once are the worst case for the watch: no part of their successors' start is hidden in the drain.
+func TestBenchRollOfPodsThatStopAtOnce(t *testing.T) {
+	watched := measureRoll(t, benchRoll{workers: 300})
+	unwatched := measureRoll(t, benchRoll{workers: 300, unwatched: true})
+
+	printWatchCost("stop-at-once-", watched, unwatched)
+	if watched.hasty > 0 || watched.mostInstances > unwatched.mostInstances {
+		t.Errorf("%d workers were terminated before their pods were back; want none, and no more instances", watched.hasty)
+	}
+}
+
+func printWatchCost(prefix string, watched, unwatched rollFigures) {
+	fmt.Printf("roll %svs-unwatched %.3f\n", prefix, watched.took.Seconds()/unwatched.took.Seconds())
+
+	for i, f := range []rollFigures{watched, unwatched} {
+		name := prefix + []string{"watched", "unwatched"}[i]
+		fmt.Printf("roll %s-minutes %.1f\n", name, f.took.Minutes())
+		fmt.Printf("roll %s-api-requests-per-node %.1f\n", name, f.apiRequests)
+		fmt.Printf("roll %s-most-instances %d\n", name, f.mostInstances)
+		fmt.Printf("roll %s-terminated-before-pods-were-back %d\n", name, f.hasty)
 	}
 }
