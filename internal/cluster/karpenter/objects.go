@@ -120,7 +120,23 @@ type NodeClaim struct {
 	Spec     claimSpec `json:"spec"`
 	Status   struct {
 		ProviderID string `json:"providerID"`
+		Conditions []struct {
+			Type    string `json:"type"`
+			Status  string `json:"status"`
+			Message string `json:"message"`
+		} `json:"conditions,omitempty"`
 	} `json:"status"`
+}
+
+// LaunchFailure returns Karpenter's message on a claim that has no instance yet; empty if it has one
+// (karpenter:pkg/controllers/nodeclaim/lifecycle/launch.go).
+func (c NodeClaim) LaunchFailure() string {
+	for _, condition := range c.Status.Conditions {
+		if condition.Type == "Launched" && condition.Status != "True" {
+			return condition.Message
+		}
+	}
+	return ""
 }
 
 // Instance returns the ID of the claim's instance; empty until Karpenter has launched one.

@@ -179,6 +179,8 @@ type EndedDetail struct {
 	Why string `json:"why,omitempty"`
 	// Cause is the kind of Why in a run that has stopped. Earlier releases did not record it.
 	Cause string `json:"cause,omitempty"`
+	// Workloads are those whose pods have not come back, if that is the cause.
+	Workloads []Workload `json:"workloads,omitempty"`
 	// Availability is what was measured since the last outcome.
 	Availability []probe.Availability `json:"availability,omitempty"`
 }

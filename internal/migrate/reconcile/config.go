@@ -51,6 +51,9 @@ type Config struct {
 	// Advise returns what the operator should know before a step that replaces the control plane, beside the executor's advice. Default none.
 	Advise func(plan.Planned) []string
 
+	// Census compares the cluster's workloads with what they were before the run, at each approval and at the end. Default none.
+	Census Census
+
 	// Wait makes the run block for an approval or a pause. Without it the run ends there
 	// and the next one continues.
 	Wait bool
@@ -136,6 +139,8 @@ type Result struct {
 	CanRollBack bool `json:"canRollBack,omitempty"`
 	// Outage is set if the API was down when the run ended.
 	Outage *journal.Outage `json:"outage,omitempty"`
+	// Workloads is set at the end of a migration or a rollback.
+	Workloads runstate.Workloads `json:"workloads,omitzero"`
 	// KeptLock means that the lock could not be released. It expires by itself.
 	KeptLock bool `json:"-"`
 	// Prompt is set if the run waits for approval.

@@ -29,6 +29,8 @@ type Supervisor interface {
 	Recording(context.Context) context.Context
 	// IsTerminating reports whether the termination of an instance has begun, and has not failed.
 	IsTerminating(id string) bool
+	// GiveUp records that the run goes on without a workload, and why.
+	GiveUp(workload, why string) error
 }
 
 // Recoverer is an executor that can bring the API back in a rollback.

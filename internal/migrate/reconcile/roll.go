@@ -104,6 +104,9 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 		if stopped.Ended == "" {
 			stopped = stopf(causeOf(err), "%v", err)
 		}
+		if err := sup.recordCause(err, &stopped); err != nil {
+			d.Progress.Note("the state of the cluster was not recorded: " + err.Error()) // the cleanup comes first
+		}
 		if e.Result, out.Error = runstate.EndedStopped, stopped.Why; ctx.Err() != nil {
 			e.Result, out.Error = runstate.EndedInterrupted, "interrupted"
 		} else {
@@ -125,6 +128,17 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 		return err
 	}
 	return err
+}
+
+// recordCause adds to a stop what the error of its roll says about workers and workloads.
+func (s *supervisor) recordCause(err error, stopped *stop) error {
+	if absent, ok := errors.AsType[*roll.AbsenceError](err); ok {
+		stopped.Stop.Cause, stopped.Stop.Workloads = runstate.CauseWorkload, missingWorkloads(absent.Absences)
+	}
+	if _, ok := errors.AsType[*roll.JoinError](err); ok {
+		return s.d.recorder(s.step, s.action).record(runstate.WorkersCannotJoin, true)
+	}
+	return nil
 }
 
 func (s *supervisor) replacementActionFor(r roll.Replacement) Action {

@@ -137,6 +137,7 @@ func (d *driver) run(ctx context.Context) (Result, error) {
 	if err := d.beginPass(ctx, begun); err != nil {
 		return Result{}, err
 	}
+	d.countWorkloads(ctx)
 	d.probes = d.startProbes(ctx)
 	defer d.probes.stop()
 	if result, err := resultOf(d.measureBaseline(ctx)); result.Ended != "" || err != nil {
@@ -257,12 +258,15 @@ func (d *driver) endRun(ctx context.Context, r Result, err error) (Result, error
 		}
 	}
 	r.Reached, r.Outage = d.pos.Reached, d.pos.Outage
-	e := journal.EndedDetail{Why: r.Why, Cause: string(r.Stop.Cause), Availability: d.meter.Take()}
+	if d.pos.IsPassDone() {
+		r.Workloads = runstate.WorkloadsOf(d.journal.Entries())
+	}
+	e := journal.EndedDetail{Why: r.Why, Cause: string(r.Stop.Cause), Workloads: r.Stop.Workloads, Availability: d.meter.Take()}
 	if len(r.Changed) > 0 {
 		e.Why += ": " + strings.Join(r.Changed, "; ")
 	}
 	if ctx.Err() != nil {
-		r.Ended, err, e.Why, e.Cause = runstate.EndedInterrupted, ctx.Err(), "interrupted", ""
+		r.Ended, err, e.Why, e.Cause, e.Workloads = runstate.EndedInterrupted, ctx.Err(), "interrupted", "", nil
 	}
 	// The store may be what failed; nothing depends on this entry.
 	return r, joinErrors(err, d.appendEntry(journal.Entry{Kind: journal.Ended, Result: r.Ended}, e))

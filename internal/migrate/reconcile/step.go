@@ -24,6 +24,10 @@ func (d *driver) runRemainingSteps(ctx context.Context) (Result, error) {
 			return resultOf(err)
 		}
 	}
+	if err := d.compareWorkloads(ctx, ""); err != nil {
+		return Result{}, err
+	}
+
 	switch d.pos.Pass.Direction {
 	case journal.Back:
 		return Result{Ended: runstate.EndedRolledBack}, nil

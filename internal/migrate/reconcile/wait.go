@@ -67,6 +67,9 @@ func (d *driver) blocksFor(ended string) bool {
 func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, how string) error {
 	note := runstate.ApprovalNote{NoteDetail: journal.NoteDetail{What: why}}
 	if ended == runstate.EndedWaiting {
+		if err := d.compareWorkloads(ctx, journal.StepKey(s)); err != nil {
+			return err
+		}
 		note.Advice = append(d.advice(ctx, s), d.operatorAdvice(s)...)
 	}
 	if err := d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s), Result: ended}, note); err != nil || !d.blocksFor(ended) {

@@ -34,6 +34,7 @@ func FromJournal(f plan.File, entries []journal.Entry) (Migration, error) {
 			b.m.Runs[n-1].Ended = e.Time
 		}
 	}
+	b.m.Workloads = runstate.WorkloadsOf(entries)
 	b.finish(entries)
 	return b.m, nil
 }
@@ -304,6 +305,9 @@ func (b *builder) addCheckResult(e journal.Entry, d journal.GateDetail) error {
 func (b *builder) addNote(e journal.Entry, d journal.NoteDetail) error {
 	if e.Result == runstate.ResultAPIDown || e.Result == runstate.ResultAPIUp || e.Result == runstate.ResultClusterState {
 		return nil // see [journal.RunState.Outage] and [runstate.Stop]
+	}
+	if e.Result == runstate.ResultGivenUp || e.Result == runstate.ResultWorkloads {
+		return nil // see [Migration.Workloads]
 	}
 	if d.Instance != "" && e.Action != "" {
 		a, _, err := b.updateAction(e)

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // MigrationFormat is the format of a migration's report.
@@ -42,6 +43,8 @@ type Migration struct {
 	Steps        []MigrationStep      `json:"steps"`
 	Replacements Replaced             `json:"replacements"`
 	Availability []probe.Availability `json:"availability"`
+	// Workloads has the latest comparison with the workloads before the run, and those that the run has gone on without.
+	Workloads runstate.Workloads `json:"workloads,omitzero"`
 	// Downtime is the API downtime that the plan announced, as measured.
 	Downtime []Downtime `json:"downtime,omitempty"`
 	// Unmeasured are the probe sources that did not measure.

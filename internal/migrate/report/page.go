@@ -26,6 +26,7 @@ func (m Migration) HTML() string {
 	m.renderDowntimeTable(&p)
 	m.renderSteps(&p)
 	m.renderReplacedNodes(&p)
+	m.renderWorkloads(&p)
 	m.renderPermissions(&p)
 	m.renderTemporaryChanges(&p)
 	m.renderRollbacks(&p)

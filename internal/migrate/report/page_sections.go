@@ -24,6 +24,19 @@ func (m Migration) renderReplacedNodes(p *page.Page) {
 	p.Table([]string{"instance group", "node", "=in step", "=at"}, rows)
 }
 
+func (m Migration) renderWorkloads(p *page.Page) {
+	lines := m.Workloads.Lines(0)
+	if len(lines) == 0 {
+		return
+	}
+
+	p.Put("<h2>Workloads</h2>\n<ul>\n")
+	for _, line := range lines {
+		p.Put("<li>%s</li>\n", line)
+	}
+	p.Put("</ul>\n")
+}
+
 func (m Migration) renderPermissions(p *page.Page) {
 	p.Put("<h2>Permissions</h2>\n")
 	if len(m.Permissions) == 0 {

@@ -29,6 +29,9 @@ func (m Migration) Text() string {
 	}
 	tab.Flush()
 	m.writeProblems(&b)
+	if lines := m.Workloads.Lines(0); len(lines) > 0 {
+		fmt.Fprintf(&b, "\nWORKLOADS\n  %s\n", strings.Join(lines, "\n  "))
+	}
 	b.WriteString("\nAVAILABILITY\n")
 	if len(m.Availability) == 0 {
 		b.WriteString("  not measured\n")

@@ -51,7 +51,7 @@ func planCleanups(v *view) (all []cleanup) {
 				c.untaint = append(c.untaint, i.Node.Name)
 			}
 		}
-		n := min(len(detached), len(c.surplus)+g.missingCount())
+		n := min(len(detached), len(c.surplus)+g.MissingCount())
 		c.attach, c.detached = append(c.attach, detached[:n]...), detached[n:]
 		if g.ControlPlane || g.Budget.Surge == 0 && n == 0 {
 			c.attach = nil

@@ -14,6 +14,7 @@
 // A roll is stricter:
 //
 //   - It also validates before each drain, and requires the control plane's static pods and each member of etcd to work.
+//   - It terminates a drained node only when the evicted pods run elsewhere; see package workload.
 //   - It waits for the operator to replace a group with drainAndTerminate: false.
 //   - It stops at a detached instance that has no Node and is older than the run. kOps terminates it, although it may be a working
 //     machine whose Node was deleted.
@@ -34,7 +35,7 @@
 //
 // # Invariants
 //
-//   - An instance is terminated only with evidence that it runs no pods; see evidence.go.
+//   - An instance is terminated only with evidence that it runs no pods, and that no workload needs it; see evidence.go.
 //   - With a [Handover], the only control-plane node is terminated only after its successor has booted.
 //   - Nothing is decided on an incomplete observation.
 //   - No working node is taken out of service while the cluster fails validation.

@@ -3,9 +3,15 @@ package roll
 // mayTerminate is the only place that decides whether an instance may be terminated. It returns the evidence, which is
 // printed and journaled with the termination.
 //
+// The pods that were evicted from the instance must run elsewhere, unless they can get a node only through its termination.
+//
 // For a control-plane instance, the rest of the control plane must be complete and available, so that etcd keeps its quorum. The only one
 // must have a successor that has booted. Packages handover and recovery terminate only instances that never worked.
 func (v *view) mayTerminate(g *groupView, i *instanceView) (reason string, ok bool) {
+	if v.isKeptForPods(i) {
+		return "", false
+	}
+
 	reason = v.whySafeToTerminate(i)
 	if v.needsHandover(i) {
 		return reason + ", and its successor has booted", reason != "" && v.isAfter(i, awaitHandover) && len(v.controlPlaneFailures(i.ID)) == 0

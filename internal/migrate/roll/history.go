@@ -77,6 +77,11 @@ func (h *history) observe(s Snapshot, o Options) {
 	if s.Unknown != "" {
 		return
 	}
+	for _, a := range s.Absences {
+		if a.Needs != NeedsNode { // it has a deadline of its own, while a node has the roll's
+			h.progressed = s.Time
+		}
+	}
 	for _, g := range s.Groups {
 		for _, i := range g.Instances {
 			h.recordOf(g, i, s.Time, o).updateHealthTimes(i, s.Time, o)

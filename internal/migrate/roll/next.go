@@ -2,6 +2,7 @@ package roll
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -18,7 +19,7 @@ type decision struct {
 	// waiting says what the roll waits for, other than its own actions.
 	waiting string
 	// stop is why the roll cannot go on.
-	stop string
+	stop error
 	// done is true when nothing is left to do, paused when the roll may end although something is.
 	done, paused bool
 }
@@ -29,41 +30,62 @@ func decideNext(v *view) decision {
 	stalled := idle && v.Time.Sub(v.history.progressed) >= v.JoinTimeout+v.MinReady
 	switch {
 	case v.Unknown != "" && stalled:
-		return decision{stop: fmt.Sprintf("the cluster could not be observed within %s: %s", humanize.Duration(v.JoinTimeout), v.Unknown)}
+		return decision{stop: fmt.Errorf("the cluster could not be observed within %s: %s", humanize.Duration(v.JoinTimeout), v.Unknown)}
 	case v.Unknown != "":
 		return decision{waiting: v.Unknown}
 	case v.Fatal != "":
-		return decision{stop: v.Fatal}
+		return decision{stop: errors.New(v.Fatal)}
 	}
-	timedOut := func(failures []Failure) decision {
-		return decision{stop: fmt.Sprintf("the cluster did not pass validation within %s: %s", humanize.Duration(v.JoinTimeout), v.describeFailures(failures))}
-	}
+
 	if overdue := v.overdueFailures(); len(overdue) > 0 {
-		return timedOut(append(v.controlPlaneShortfalls(), overdue...))
+		return v.timedOut(append(v.controlPlaneShortfalls(), overdue...))
 	}
 	if why := v.whyEndless(); why != "" {
-		return decision{stop: why}
+		return decision{stop: errors.New(why)}
 	}
+	if err := v.absenceError(); err != nil {
+		return decision{stop: err}
+	}
+
 	blockers := v.blockers()
 	if finished := v.finishedReplacements(len(blockers) > 0); len(finished) > 0 {
 		return decision{finished: finished}
 	}
-	if actions := newScheduler(v, len(blockers) > 0).chooseNextActions(); len(actions) > 0 {
+	if actions := newScheduler(v, len(blockers) > 0 || v.awaitsPods()).chooseNextActions(); len(actions) > 0 {
 		return decision{actions: actions}
 	}
-	pending := v.pendingFailures(blockers)
+
+	pending := append(v.pendingFailures(blockers), v.absenceFailures()...)
+	mayEnd := idle && len(v.Absences) == 0
 	switch {
-	case idle && len(blockers) == 0 && !slices.ContainsFunc(v.groups, v.hasWork):
+	case mayEnd && len(blockers) == 0 && !slices.ContainsFunc(v.groups, v.hasWork):
 		return decision{done: true}
-	case idle && v.Pause && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.rolled && g.unfinishedReplacementCount() > 0 }):
+	case mayEnd && v.Pause && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.rolled && g.unfinishedReplacementCount() > 0 }):
 		return decision{paused: true}
 	case stalled && len(pending) == 0:
-		return decision{stop: fmt.Sprintf("no replacement has advanced for %s; a new node may be alternating between Ready and NotReady", humanize.Duration(v.JoinTimeout))}
+		return v.stopAtNodes(fmt.Sprintf("no replacement has advanced for %s; a new node may be alternating between Ready and NotReady", humanize.Duration(v.JoinTimeout)))
 	case stalled:
-		return timedOut(pending)
+		return v.timedOut(pending)
 	}
 	return decision{waiting: v.describeFailures(pending)}
 }
+
+func (v *view) timedOut(failures []Failure) decision {
+	return v.stopAtNodes(fmt.Sprintf("the cluster did not pass validation within %s: %s", humanize.Duration(v.JoinTimeout), v.describeFailures(failures)))
+}
+
+// stopAtNodes returns the decision to stop because time has run out, with a [*JoinError] if a new worker has never worked.
+func (v *view) stopAtNodes(why string) decision {
+	if v.hasWorkerThatCannotJoin() {
+		return decision{stop: &JoinError{why}}
+	}
+	return decision{stop: errors.New(why)}
+}
+
+// JoinError reports that a roll has stopped, and that a worker from the current launch template has not become a working node.
+type JoinError struct{ why string }
+
+func (e *JoinError) Error() string { return e.why }
 
 // whyEndless names an outdated instance that the roll itself has had launched; empty if there is none. Its successor would be no better.
 // A single one that is no node yet may be an autoscaler's, from before the launch template changed, and never become one.
@@ -99,7 +121,7 @@ func (v *view) finishedReplacements(blocked bool) (all []*replacement) {
 // scheduler chooses the actions for one view. It counts what it has chosen, so that the actions fit the limits together.
 type scheduler struct {
 	*view
-	blocked   bool // the cluster fails validation
+	blocked   bool // the cluster fails validation, or evicted pods have to come back first
 	nodesFail bool // and not only because of pods that can move
 	actions   []action
 

@@ -114,6 +114,7 @@ func (s *groupScheduler) continueReplacements() {
 			s.taintOutdated()
 		case s.all.needsHandover(i) && i.Node != nil && !i.hasDone(launchSuccessor):
 			s.addAction(launchSuccessor, i)
+		case i.hasDone(drain) && s.all.isKeptForPods(i) && i.Node.Cordoned:
 		case s.all.needsHandover(i) && i.Node != nil && s.all.whySafeToTerminate(i) != "" && !i.hasDone(awaitHandover):
 			s.addAction(awaitHandover, i)
 		case s.all.whySafeToTerminate(i) != "" && i.status != joining:
@@ -146,7 +147,7 @@ func (s *groupScheduler) blocksReplacement(i *instanceView) bool {
 func (s *groupScheduler) isDeadlocked() bool {
 	isBusy := func(i *instanceView) bool { return i.running != "" || i.hasDone(drain) }
 	leavingNodes := s.countInstancesWithStatus(leaving)
-	return leavingNodes > 1 && s.countInstancesWithStatus(available)+leavingNodes == len(s.instances) && s.missingCount() == 0 && s.count(isBusy) == 0 &&
+	return leavingNodes > 1 && s.countInstancesWithStatus(available)+leavingNodes == len(s.instances) && s.MissingCount() == 0 && s.count(isBusy) == 0 &&
 		!slices.ContainsFunc(s.all.actions, func(a action) bool { return a.group == s.Name })
 }
 
@@ -174,7 +175,7 @@ func (s *groupScheduler) tryTakeOutOfService(i *instanceView) bool {
 // awaitsReplacement reports whether a node was detached, and the group has yet to get the node that takes its pods.
 func (s *groupScheduler) awaitsReplacement(i *instanceView) bool {
 	isJoining := func(o *instanceView) bool { return !o.Outdated && o.status == joining }
-	return i.mayRunPods() && i.isDetached() && (!i.Detached || s.missingCount() > 0 || s.count(isJoining) > 0)
+	return i.mayRunPods() && i.isDetached() && (!i.Detached || s.MissingCount() > 0 || s.count(isJoining) > 0)
 }
 
 func (s *groupScheduler) scheduleTermination(i *instanceView) {

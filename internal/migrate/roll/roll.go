@@ -83,8 +83,8 @@ func (r *Roll) Run(ctx context.Context) error {
 			return nil
 		case d.paused:
 			return ErrPaused
-		case d.stop != "":
-			return errors.New(d.stop)
+		case d.stop != nil:
+			return d.stop
 		case d.waiting != "" && d.waiting != waiting && time.Since(logged) >= waitLogInterval:
 			r.Supervisor.Log("waiting: " + d.waiting)
 			waiting, logged = d.waiting, time.Now()

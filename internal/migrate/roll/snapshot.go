@@ -22,6 +22,10 @@ type Snapshot struct {
 	Failures []Failure
 	// Etcd says why the API server does not consider etcd ready; empty if it does.
 	Etcd string
+	// Causes are the cluster's own reasons for its failures, such as a webhook that refuses new pods. They fail nothing themselves.
+	Causes []Failure
+	// Absences are the workloads that miss evicted pods.
+	Absences []Absence
 }
 
 // withoutSuccessor leaves out the instance that a [Handover] has launched, for as long as the old one is there. It is no node, and
@@ -56,6 +60,8 @@ type Group struct {
 	Budget limit.Budget
 	// Instances leaves out those that are shutting down.
 	Instances []Instance
+	// LaunchFailure is the cloud's reason why it lacks instances; usually empty.
+	LaunchFailure string
 }
 
 // Instance is a machine of a group.
@@ -116,8 +122,8 @@ func (i Instance) failure() (Failure, bool) {
 
 func (i Instance) isHealthy() bool { return !i.Stopped && i.Node != nil && i.Node.Problem == "" }
 
-// missingCount returns how many instances the group has yet to launch.
-func (g Group) missingCount() int {
+// MissingCount returns how many instances the group has yet to launch.
+func (g Group) MissingCount() int {
 	n := g.Desired
 	for _, i := range g.Instances {
 		if !i.Detached && !i.Warm {

@@ -1,8 +1,10 @@
 package roll
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
@@ -12,7 +14,7 @@ import (
 func (s Snapshot) Validate() []Failure {
 	failures := slices.Concat(s.Failures, s.etcdFailures())
 	for _, g := range s.Groups {
-		if g.missingCount() > 0 {
+		if g.MissingCount() > 0 {
 			failures = append(failures, g.tooFewInstancesFailure())
 		}
 		for _, i := range g.Instances {
@@ -32,7 +34,11 @@ func (s Snapshot) etcdFailures() []Failure {
 }
 
 func (g Group) tooFewInstancesFailure() Failure {
-	return Failure{"instance group " + g.Name, fmt.Sprintf("has %s of %s", humanize.Thousands(g.Desired-g.missingCount()), humanize.Count(g.Desired, "instance"))}
+	reason := fmt.Sprintf("has %s of %s", humanize.Thousands(g.Desired-g.MissingCount()), humanize.Count(g.Desired, "instance"))
+	if g.LaunchFailure != "" {
+		reason += ", because a launch has failed: " + g.LaunchFailure
+	}
+	return Failure{groupSubject + g.Name, reason}
 }
 
 func (v *view) whyUnavailable(i *instanceView) Failure {
@@ -69,7 +75,7 @@ func (v *view) nodeBlockers() []Failure {
 	failures := v.etcdFailures()
 	for _, g := range v.groups {
 		// The roll is the cause of as many missing instances as it has unfinished replacements.
-		if (g.ControlPlane || v.hasWork(g)) && g.missingCount() > g.unfinishedReplacementCount() {
+		if (g.ControlPlane || v.hasWork(g)) && g.MissingCount() > g.unfinishedReplacementCount() {
 			failures = append(failures, g.tooFewInstancesFailure())
 		}
 		for _, i := range v.relevantInstances(g) {
@@ -101,7 +107,7 @@ func (v *view) controlPlaneFailures(without string) []Failure {
 		if !g.ControlPlane {
 			continue
 		}
-		if g.missingCount() > 0 {
+		if g.MissingCount() > 0 {
 			failures = append(failures, g.tooFewInstancesFailure())
 		}
 		for _, i := range g.instances {
@@ -120,7 +126,7 @@ func (v *view) pendingFailures(blockers []Failure) []Failure {
 		if !v.hasWork(g) && !g.ControlPlane {
 			continue
 		}
-		if g.missingCount() > 0 && g.missingCount() <= g.unfinishedReplacementCount() {
+		if g.MissingCount() > 0 && g.MissingCount() <= g.unfinishedReplacementCount() {
 			failures = append(failures, g.tooFewInstancesFailure())
 		}
 		for _, i := range g.instances {
@@ -136,7 +142,7 @@ func (v *view) pendingFailures(blockers []Failure) []Failure {
 // controlPlaneShortfalls returns the control-plane groups that lack instances. No new node may pass without them.
 func (v *view) controlPlaneShortfalls() (failures []Failure) {
 	for _, g := range v.groups {
-		if g.ControlPlane && g.missingCount() > g.unfinishedReplacementCount() {
+		if g.ControlPlane && g.MissingCount() > g.unfinishedReplacementCount() {
 			failures = append(failures, g.tooFewInstancesFailure())
 		}
 	}
@@ -172,8 +178,31 @@ func (v *view) minReadyEnds(latest time.Time) time.Time {
 	return latest
 }
 
-// describeFailures joins failures, and marks those that the migration did not cause.
+// groupSubject begins the subject of an instance group's failure.
+const groupSubject = "instance group "
+
+// depth orders failures from the cause to its effects: pods need nodes, nodes need instances, and all need etcd.
+func (f Failure) depth() int {
+	switch {
+	case f.Subject == "etcd":
+		return 0
+	case strings.HasPrefix(f.Subject, groupSubject):
+		return 1
+	case strings.HasPrefix(f.Subject, "instance "), strings.HasPrefix(f.Subject, "node "):
+		return 2
+	}
+	return 3
+}
+
+// describeFailures joins failures, the root cause first, and marks those that the migration did not cause.
 func (v *view) describeFailures(failures []Failure) string {
+	if len(failures) == 0 {
+		return ""
+	}
+	failures = slices.Clone(failures)
+	slices.SortStableFunc(failures, func(a, b Failure) int { return cmp.Compare(a.depth(), b.depth()) })
+	failures = slices.Concat(v.Causes, failures)
+
 	lines := make([]string, len(failures))
 	for n, f := range failures {
 		if lines[n] = f.String(); v.Journal.FailedBefore[f.Subject] {
@@ -181,4 +210,18 @@ func (v *view) describeFailures(failures []Failure) string {
 		}
 	}
 	return joinFirstFew(lines, "; ")
+}
+
+// hasWorkerThatCannotJoin reports whether a worker from the current launch template has used up its time, and has never worked.
+func (v *view) hasWorkerThatCannotJoin() bool {
+	for _, g := range v.groups {
+		for _, i := range v.relevantInstances(g) {
+			isNew := !g.ControlPlane && !i.Outdated && v.Journal.launchedByRun(i.ID)
+			hasHadItsTime := !i.failingSince.IsZero() && v.Time.Sub(i.failingSince) >= v.JoinTimeout/2
+			if isNew && hasHadItsTime && !i.wasAvailable && !i.Stopped {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -39,6 +39,11 @@ func (v *view) deadline() (first time.Time) {
 	if !v.history.hasRunningActions() {
 		first = v.history.progressed.Add(v.JoinTimeout + v.MinReady)
 	}
+	for _, a := range v.Absences {
+		if a.Needs != NeedsNode && (first.IsZero() || a.Until.Before(first)) {
+			first = a.Until
+		}
+	}
 	for _, g := range v.groups {
 		for _, i := range v.relevantInstances(g) {
 			fails := (i.status == joining || i.status == failing) && i.healthySince.IsZero() && !i.failingSince.IsZero()

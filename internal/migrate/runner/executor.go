@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/executor/census"
 	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/manualexec"
@@ -38,7 +39,9 @@ func (r *Runner) chooseExecutor(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if r.env = step.NewEnv(c); isManual {
+	r.env = step.NewEnv(c)
+	r.config.Census = census.New(r.env)
+	if isManual {
 		r.config.Executor = r.newManualExecutor(ctx)
 		return nil
 	}

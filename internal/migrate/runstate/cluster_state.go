@@ -18,13 +18,15 @@ const (
 	APIUnreachable       ClusterState = "api-unreachable"
 	ControlPlaneDegraded ClusterState = "control-plane-degraded"
 	UpdateIncomplete     ClusterState = "update-incomplete"
+	WorkersCannotJoin    ClusterState = "workers-cannot-join"
+	WorkloadDown         ClusterState = "workload-down"
 	ManualStep           ClusterState = "manual-step"
 	Stable               ClusterState = "stable"
 )
 
 // ClusterStates returns all states, the worst first.
 func ClusterStates() []ClusterState {
-	return []ClusterState{EtcdDataLost, APIDown, APIUnreachable, ControlPlaneDegraded, UpdateIncomplete, ManualStep, Stable}
+	return []ClusterState{EtcdDataLost, APIDown, APIUnreachable, ControlPlaneDegraded, WorkersCannotJoin, UpdateIncomplete, WorkloadDown, ManualStep, Stable}
 }
 
 // IsUrgent reports whether the cluster gets worse, or stays down, while nobody acts.
@@ -38,6 +40,8 @@ func (s ClusterState) String() string {
 		APIUnreachable:       "the API did not answer when Muster last checked, so it may be down",
 		ControlPlaneDegraded: "a control-plane node may be down, and one more failure can take the API down",
 		UpdateIncomplete:     "the update may be incomplete, so new nodes may be unable to join",
+		WorkersCannotJoin:    "a new worker has not become a working node, and every worker that is launched from now on is like it",
+		WorkloadDown:         "a workload has not got back the pods that Muster has evicted",
 		ManualStep:           "the run waits for a step that you perform",
 		Stable:               "no node depends on the muster process",
 	}[s]
@@ -76,6 +80,8 @@ func (p *Position) trackStates(f plan.File, e journal.Entry) error {
 		set(ControlPlaneDegraded, true)
 	case replacesControlPlane && (isValidation(e) || e.Kind == journal.Outcome && e.Result == ResultDone):
 		set(ControlPlaneDegraded, false)
+	case p.RecordsStates && p.StepInProgress().Replaces() == cluster.RoleNode && isValidation(e):
+		set(WorkersCannotJoin, false) // a new worker has taken an old one's place
 	case !p.RecordsStates && e.Action != "" && (e.Kind == journal.Intent || e.Kind == journal.Outcome):
 		// The journal of an earlier release tells only which action is unfinished.
 		isCutShort := !slices.Contains([]string{ResultDone, EndedWaiting, EndedPaused}, e.Result)
@@ -95,13 +101,16 @@ func isValidation(e journal.Entry) bool {
 	return e.Kind == journal.Gate && e.Result == string(journal.Pass) && e.Decode(&check) == nil && check.Name == ValidationGate
 }
 
-// endStatesOfStep ends the states that do not outlast a step, which has just finished. An incomplete update from before a rollback
-// lasts until that has restored all launch templates.
+// endStatesOfStep ends the states that do not outlast a step, which has just finished. What is wrong with the launch templates
+// before a rollback lasts until that has restored them all.
 func (p *Position) endStatesOfStep(key string) {
 	delete(p.States, ManualStep)
 	restores := func(s plan.Planned) bool { return s.ID.Restores() != "" }
-	if p.States[UpdateIncomplete].Step == key || !slices.ContainsFunc(p.Pass.Steps[p.Pass.Done:], restores) {
-		delete(p.States, UpdateIncomplete)
+	areRestored := !slices.ContainsFunc(p.Pass.Steps[p.Pass.Done:], restores)
+	for _, state := range []ClusterState{UpdateIncomplete, WorkersCannotJoin} {
+		if p.States[state].Step == key || areRestored {
+			delete(p.States, state)
+		}
 	}
 }
 

@@ -28,6 +28,8 @@ type ApprovalPrompt struct {
 	Replaced NodeCount `json:"replaced"`
 	// Verified are the checks that have passed since the last node was replaced, oldest first.
 	Verified []PassedCheck `json:"verified"`
+	// Workloads compares the workloads with what they were before the run. It is nil in a lab, and if an earlier release began the run.
+	Workloads *journal.Comparison `json:"workloads,omitempty"`
 	// CheckFirst is what the run cannot verify, for the operator to do.
 	CheckFirst []string `json:"checkFirst"`
 
@@ -62,13 +64,14 @@ func (r Record) ApprovalPrompt() (ApprovalPrompt, bool) {
 		return ApprovalPrompt{}, false
 	}
 	done := summarize(r.Plan, at.Pass, r.Entries)
+	workloads := comparisonAt(r.Entries, s)
 	return ApprovalPrompt{
 		Step: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Minutes: s.Cost.Minutes, Downtime: r.Plan.Problem.Downtime(s.ID),
 		NoRollback: !CanRollBack(r.Plan, s.Number), canRollBack: CanRollBack(r.Plan, at.Reached),
 		kopsVersion:  servingKops(r.Plan, at.Reached),
 		rollbackCost: describeRollbackCost(r.Plan, at.Reached, s), restrictions: restrictions(r.Plan.Problem),
-		Replaced: done.replaced, Verified: done.passed,
-		CheckFirst: append(approvalChecklist(r.Plan.Problem, s), journaledAdvice(r.Entries, s)...),
+		Replaced: done.replaced, Verified: done.passed, Workloads: workloads,
+		CheckFirst: slices.Concat(workloadChecklist(workloads), approvalChecklist(r.Plan.Problem, s), journaledAdvice(r.Entries, s)),
 	}, true
 }
 
@@ -95,8 +98,7 @@ func describeValidation(t shell.Target) string {
 }
 
 // approvalChecklist returns what to check before a step that needs approval.
-func approvalChecklist(p plan.Problem, s plan.Planned) []string {
-	all := []string{"your workloads are healthy"}
+func approvalChecklist(p plan.Problem, s plan.Planned) (all []string) {
 	if p.Via != plan.Lab {
 		all = append(all, describeValidation(shell.Target{Name: p.Cluster}))
 	}
@@ -152,6 +154,9 @@ func (p ApprovalPrompt) facts(c Commands) Rows {
 	}
 	var rows Rows
 	rows.Add("Verified", p.describeVerifiedSoFar()...)
+	if p.Workloads.IsKnown() {
+		rows.Add("Workloads", p.describeWorkloads())
+	}
 	rows.Add("Next", next...)
 	rows.Add("Check first", p.checklist(c)...)
 	return rows
@@ -165,6 +170,10 @@ func (p ApprovalPrompt) checklist(c Commands) []string {
 		}
 		return line
 	})
+}
+
+func (p ApprovalPrompt) describeWorkloads() string {
+	return fmt.Sprintf("%s (at %s)", p.Workloads.Summary(), clockTime(p.Workloads.At))
 }
 
 func (p ApprovalPrompt) describeVerifiedSoFar() (lines []string) {

@@ -36,9 +36,13 @@ type Briefing struct {
 // Briefing returns the prompt as whole sentences that fit one screen.
 func (p ApprovalPrompt) Briefing(c Commands) Briefing {
 	b := Briefing{Done: fmt.Sprintf("Muster has replaced %s.", p.Replaced), Meanwhile: p.restrictions}
-	if len(p.Verified) > 0 {
+	if areShort := p.Workloads.IsKnown() && p.Workloads.AsBefore < p.Workloads.Total; len(p.Verified) > 0 && !areShort {
 		b.Done += " All checks have passed; muster status lists them."
 	}
+	if p.Workloads.IsKnown() {
+		b.Done += "\n" + humanize.Capitalize(p.describeWorkloads()) + "."
+	}
+
 	takes := "It takes about " + humanize.Minutes(max(p.Minutes, 1))
 	if p.Downtime.IsZero() {
 		takes += ", without API downtime"

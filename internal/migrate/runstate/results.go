@@ -19,6 +19,10 @@ const (
 	ResultTerminating = "terminating"
 	// ResultClusterState is the result of a [StateNote].
 	ResultClusterState = "cluster-state"
+	// ResultGivenUp is the result of a note whose detail is a [journal.Workload] that the run goes on without.
+	ResultGivenUp = "given-up"
+	// ResultWorkloads is the result of a note whose detail is a [journal.Comparison].
+	ResultWorkloads = "workloads"
 )
 
 // The results of the notes that begin or describe an outage, and that end it.

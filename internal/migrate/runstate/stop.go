@@ -23,6 +23,10 @@ type Stop struct {
 	First string `json:"first"`
 	// Details say what state the nodes are in, and what not to do meanwhile.
 	Details []string `json:"details"`
+	// Workloads are those whose pods have not come back, if that is the cause. IgnorePods are then the values of --ignore-pod with which
+	// the run goes on without them, including those that it has already.
+	Workloads  []journal.Workload `json:"workloads,omitempty"`
+	IgnorePods []string           `json:"ignorePods,omitempty"`
 	// Overdue means that the API should be back by now, and that a rollback can bring it back.
 	Overdue bool `json:"-"`
 }
@@ -35,6 +39,7 @@ const (
 	CauseCheck       Cause = "check"       // a check has not passed
 	CauseChanged     Cause = "changed"     // something else has changed the cluster
 	CauseDenied      Cause = "denied"      // credentials lack a permission, or have expired
+	CauseWorkload    Cause = "workload"    // evicted pods have not come back
 	CauseError       Cause = "error"       // anything else has failed
 	CauseInterrupted Cause = "interrupted" // by a signal
 	CausePaused      Cause = "paused"
@@ -47,6 +52,7 @@ var firstByCause = map[Cause]string{
 	CauseCheck:       "Find out why the check has not passed, fix that, and continue.",
 	CauseChanged:     "Undo that change and continue, or abort the run and make a new plan.",
 	CauseDenied:      "Get credentials that allow the denied request, and continue.",
+	CauseWorkload:    "Fix the workload and continue, or go on without it.",
 	CauseError:       "Fix the cause, and continue.",
 	CauseInterrupted: "Continue when you are ready.",
 	CausePaused:      "End the pause when you are ready.",
@@ -77,7 +83,8 @@ func (r Record) Stop(outage *journal.Outage, now time.Time) Stop {
 		delete(at.States, ControlPlaneDegraded)
 	}
 	at.Outage = outage
-	s := Stop{Cause: r.cause(), Cluster: at.worstState(), Details: append(r.describeNodes(at), restrictions(r.Plan.Problem)...)}
+	s := Stop{Cause: r.cause(), Workloads: r.lastEnd().Workloads, Cluster: at.worstState(), Details: append(r.describeNodes(at), restrictions(r.Plan.Problem)...)}
+	s.IgnorePods = r.patternsToIgnore(s.Workloads)
 	canRollBack := at.Pass.Direction == journal.Forward && CanRollBack(r.Plan, at.Reached)
 	s.Urgent, s.Overdue = s.Cluster.IsUrgent(), s.Cluster == APIDown && canRollBack && outage.IsOverdue(now)
 	goOn := "continue"
@@ -91,6 +98,10 @@ func (r Record) Stop(outage *journal.Outage, now time.Time) Stop {
 		s.First = "Perform that step, and continue. If you have begun it, finish it now."
 	case s.Cluster == EtcdDataLost:
 		s.First = "Take a snapshot of each etcd volume, and stop everything that writes to the cluster. Then see: muster explain MU717"
+	case s.Cluster == WorkersCannotJoin:
+		s.First = "Pause the autoscaler, so that it removes no working node. Then fix the cause, and " + goOn + " now."
+	case s.Cluster == WorkloadDown && s.Cause == CauseWorkload:
+		s.First = "Fix the workload now. Then continue, or go on without it."
 	case s.Cluster == APIUnreachable:
 		s.First = "Check from another network whether the API answers. Then " + goOn + "."
 	case s.Overdue:
@@ -107,11 +118,18 @@ func (r Record) Stop(outage *journal.Outage, now time.Time) Stop {
 	return s
 }
 
+// lastEnd returns how the last process has ended; zero if it has not recorded that.
+func (r Record) lastEnd() (end journal.EndedDetail) {
+	if last := r.Entries[len(r.Entries)-1]; last.Kind == journal.Ended {
+		_ = last.Decode(&end) // Replay has decoded it
+	}
+	return end
+}
+
 func (r Record) cause() Cause {
-	var end journal.EndedDetail
 	switch last := r.Entries[len(r.Entries)-1]; {
-	case last.Kind == journal.Ended && last.Result == EndedStopped && last.Decode(&end) == nil:
-		return cmp.Or(Cause(end.Cause), CauseError)
+	case last.Kind == journal.Ended && last.Result == EndedStopped:
+		return cmp.Or(Cause(r.lastEnd().Cause), CauseError)
 	case r.Control.Paused != nil:
 		return CausePaused
 	case last.Result == EndedInterrupted:

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/karpenter"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -71,6 +72,7 @@ func (g group) divide(whole roll.Group, p limit.Policy) []roll.Group {
 		if !i.Detached || !listed {
 			dynamic.Desired++ // the instance itself, or a replacement that is yet to appear
 		}
+		dynamic.LaunchFailure = cmp.Or(dynamic.LaunchFailure, humanize.Line(replacement.LaunchFailure()))
 		dynamic.Instances = append(dynamic.Instances, i)
 	}
 	dynamic.Budget = limit.Budget{Surge: p.Budget(dynamic.Desired, true).Total()}

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/roll/recovery"
+	"github.com/muster-dev/muster/internal/migrate/roll/workload"
 )
 
 // rollCluster is the [roll.Cluster] of one step.
@@ -32,10 +33,24 @@ type rollCluster struct {
 	journal roll.Journal
 	// notChecked is the set of skipped checks that were already logged.
 	notChecked sync.Map
+	// watch follows the evicted pods. It is nil outside a step.
+	watch *workload.Watch
+	// absences are those of the latest observation.
+	absences []roll.Absence
+	// causes has the cluster's reasons for failures that last.
+	causes causeCache
 }
 
 // Observe returns a snapshot of the instance groups, their instances and their Nodes for a rolling replacement.
 func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
+	s, err := c.observe(ctx)
+	if err != nil && c.watch != nil {
+		c.watch.MissedObservation(ctx)
+	}
+	return s, err
+}
+
+func (c *rollCluster) observe(ctx context.Context) (roll.Snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*step.ObserveTimeout)
 	defer cancel()
 	api, apiErr := c.env.AskAPI(ctx)
@@ -51,7 +66,7 @@ func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 		return roll.Snapshot{}, err
 	}
 	loss, lossErr := c.etcdLoss(ctx, w, api)
-	s, err := c.buildRollSnapshot(ctx, w)
+	s, pods, err := c.buildRollSnapshot(ctx, w)
 	if loss != "" { // whatever else is wrong with such a cluster
 		s.Fatal = loss
 		return s, c.sup.APIUp()
@@ -67,6 +82,14 @@ func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	}
 	c.first.CompareAndSwap(nil, &w)
 	c.last.Store(&w)
+	if c.watch == nil {
+		return s, nil
+	}
+
+	c.addCauses(ctx, w, &s)
+	if s.Absences, err = c.watchPods(ctx, s, pods); err != nil {
+		return roll.Snapshot{}, err
+	}
 	return s, nil
 }
 
@@ -96,19 +119,41 @@ func (c *rollCluster) reportAPI(ctx context.Context, w step.Snapshot, s roll.Sna
 
 // Drain cordons a node and evicts its pods, retrying errors within DrainWithin. Blocked pods and a denial are definite results.
 func (c *rollCluster) Drain(ctx context.Context, node string, log func(string)) error {
+	paced, err := c.watch.BeginDrain(ctx, node)
+	if err != nil {
+		return err
+	}
+	defer paced.End()
+
 	began, subject := time.Now(), "drain of "+node
-	config := drain.Config{Client: c.env.Kube, RetryInterval: min(c.env.Poll, drain.DefaultRetryInterval), OnWait: func(line string, first drain.BlockedPod) {
-		c.sup.Awaiting(roll.Wait{Subject: subject, What: line, Budget: first.Budget, Since: began, Until: began.Add(c.DrainWithin)})
-	}}
+	deadline := func() time.Time {
+		if heldUp := paced.HeldUp(); heldUp.After(began) {
+			return heldUp.Add(c.DrainWithin)
+		}
+		return began.Add(c.DrainWithin)
+	}
+	config := drain.Config{Client: c.env.Kube, RetryInterval: min(c.env.Poll, drain.DefaultRetryInterval), Pace: paced.Pace}
+	config.OnWait = func(line string, first drain.BlockedPod) {
+		c.sup.Awaiting(roll.Wait{Subject: subject, What: line, Budget: first.Budget, Since: began, Until: deadline()})
+	}
 	defer c.sup.Awaiting(roll.Wait{Subject: subject})
+
 	var notice retry.Notice
 	for {
-		left := c.DrainWithin - time.Since(began)
+		until := deadline()
+		left := time.Until(until)
 		config.Timeout = max(left, time.Second)
 		err := drain.Node(ctx, config, node, log)
+		if err == nil || ctx.Err() != nil || retry.IsPermanent(err) {
+			return retry.Permanent(err)
+		}
+		if hasTimedOut := !time.Now().Before(until); hasTimedOut && deadline().After(until) {
+			continue
+		}
+
 		blocked, _ := errors.AsType[*drain.BlockedError](err)
 		isBlocked := blocked != nil && len(blocked.Pods) > 0 && !retry.IsUnanswered(err)
-		if err == nil || ctx.Err() != nil || left <= 0 || isBlocked || retry.IsPermanent(err) {
+		if left <= 0 || isBlocked {
 			return retry.Permanent(err)
 		}
 		notice.Report(ctx, err)

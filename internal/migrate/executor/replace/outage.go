@@ -59,7 +59,8 @@ func (r *Replacer) Recover(ctx context.Context, sup reconcile.Supervisor, j roll
 // uncordonAll undoes what a roll has done to the Nodes of running instances.
 func (r *Replacer) uncordonAll(ctx context.Context) error {
 	nodes, err := r.env.ListNodes(ctx)
-	if err != nil || !slices.ContainsFunc(nodes.All(), func(n *corev1.Node) bool { return drain.IsDraining(n) || drain.IsScheduled(n) }) {
+	isMarked := func(n *corev1.Node) bool { return drain.IsDraining(n) || drain.IsScheduled(n) || drain.IsClosed(n) }
+	if err != nil || !slices.ContainsFunc(nodes.All(), isMarked) {
 		return err
 	}
 	w, err := r.env.ObserveCloud(ctx)
@@ -69,8 +70,9 @@ func (r *Replacer) uncordonAll(ctx context.Context) error {
 	var errs []error
 	for _, g := range w.Cloud.Groups {
 		for _, i := range g.Living() {
-			if n := nodes.ForInstance(i); n != nil && (drain.IsDraining(n) || drain.IsScheduled(n)) {
-				errs = append(errs, drain.Uncordon(ctx, r.env.Kube, n.Name), drain.MarkScheduled(ctx, r.env.Kube, n.Name, false))
+			if n := nodes.ForInstance(i); n != nil && isMarked(n) {
+				errs = append(errs, drain.Uncordon(ctx, r.env.Kube, n.Name), drain.MarkScheduled(ctx, r.env.Kube, n.Name, false),
+					drain.MarkClosed(ctx, r.env.Kube, n.Name, false))
 			}
 		}
 	}

@@ -29,9 +29,10 @@ type Options struct {
 	// PostDrainDelay is the pause between a drain and the termination. With 0, connections
 	// to evicted pods may be cut.
 	PostDrainDelay time.Duration
-	// IgnorePods are patterns of NAMESPACE/NAME of pods that validation ignores. Each has passed [CheckPodPattern].
+	// IgnorePods are patterns of NAMESPACE/NAME of pods that validation ignores, and that no node is kept for.
+	// Each has passed [CheckPodPattern].
 	IgnorePods []string
-	// DrainWithin bounds one drain. Default 15 minutes, as in kOps.
+	// DrainWithin bounds one drain, and then the wait for an evicted pod to come back. Default 15 minutes, as in kOps.
 	DrainWithin time.Duration
 }
 

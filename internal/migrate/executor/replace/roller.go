@@ -2,6 +2,7 @@ package replace
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -25,6 +26,9 @@ type roller struct {
 	env      *step.Env
 	sup      reconcile.Supervisor
 	run      Run
+	cluster  *rollCluster
+	// interrupted is closed when the operator interrupts the run; nil if the roll has not run.
+	interrupted <-chan struct{}
 }
 
 // newRoller sets up a step's rolling replacement of nodes, by Auto Scaling and Karpenter or by kops delete instance.
@@ -52,7 +56,8 @@ func (r *Replacer) newRoller(s plan.Planned, sup reconcile.Supervisor, j roll.Jo
 		}
 	}
 	c.JoinTimeout += kops.On(r.env.Problem.Cloud).HealthCheckDelay
-	return &roller{Roll: roll.New(c), replacer: r, env: r.env, sup: sup, run: run}
+	observer.watch = r.newWatch(sup, c.Options)
+	return &roller{Roll: roll.New(c), replacer: r, env: r.env, sup: sup, run: run, cluster: observer}
 }
 
 // Run repairs what an interrupted process left (group sizes), checks what new nodes need, and replaces the outdated ones.
@@ -60,6 +65,7 @@ func (r *roller) Run(ctx context.Context) error {
 	if r.env.Kube == nil {
 		return step.ErrNoKube
 	}
+	r.interrupted = ctx.Done()
 	if err := r.restoreGroupSizes(ctx); err != nil {
 		return err
 	}
@@ -88,7 +94,8 @@ func (r *roller) Run(ctx context.Context) error {
 	return r.Roll.Run(ctx)
 }
 
-// CleanUp implements [reconcile.Roller]. It first gathers why new instances have not joined, since it may terminate them.
+// CleanUp implements [reconcile.Roller]. It first gathers why new instances have not joined, since it may terminate them. It ends by
+// putting back the evicted pods that are stuck.
 func (r *roller) CleanUp(ctx context.Context) (evidence string, err error) {
 	if r.env.Kube == nil {
 		return "", step.ErrNoKube
@@ -96,5 +103,13 @@ func (r *roller) CleanUp(ctx context.Context) (evidence string, err error) {
 	defer r.env.InvalidateSnapshot()
 	evidence = bootprobe.Diagnose(ctx, r.env, r.run.Step.ID.Replaces())
 	note, err := r.Roll.CleanUp(ctx)
-	return evidence + note, err
+	if _, unobserved := errors.AsType[*roll.UnobservedError](err); unobserved {
+		return evidence + note, err
+	}
+
+	returned, failed := r.putPodsBack(ctx)
+	if returned != "" && note != "" {
+		returned += "\n"
+	}
+	return evidence + returned + note, errors.Join(err, failed)
 }

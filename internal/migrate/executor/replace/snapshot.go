@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/migrate/roll/workload"
 )
 
 // inventory joins what the cloud and the API server report.
@@ -32,31 +34,34 @@ type inventory struct {
 	readyStaticPods map[string]bool
 	// etcdProblems holds, by instance ID, a member of etcd that does not answer.
 	etcdProblems map[string]string
+	// pods are all that have not succeeded.
+	pods []workload.Pod
 }
 
-// buildRollSnapshot combines an observation of the cloud with what the API server reports.
-func (c *rollCluster) buildRollSnapshot(ctx context.Context, w step.Snapshot) (s roll.Snapshot, err error) {
+// buildRollSnapshot combines an observation of the cloud with what the API server reports. It also returns all pods.
+func (c *rollCluster) buildRollSnapshot(ctx context.Context, w step.Snapshot) (s roll.Snapshot, pods []workload.Pod, err error) {
 	if err := checkBalancerObserved(w); err != nil {
-		return s, err
+		return s, nil, err
 	}
 	index, err := c.env.ListNodes(ctx)
 	if err != nil {
-		return s, err
+		return s, nil, err
 	}
 	inv, err := c.matchNodes(w, index)
 	if err != nil {
-		return s, err
+		return s, nil, err
 	}
+	s.Time = time.Now()
 	if s.Failures, err = c.validatePods(ctx, inv, index); err != nil {
-		return s, err
+		return s, nil, err
 	}
 	c.probeEtcdMembers(ctx, inv)
 	if err := c.addGroups(&s, inv); err != nil {
-		return s, err
+		return s, nil, err
 	}
 	problem, err := c.successorProblem(ctx, inv, s.Groups)
 	if err != nil {
-		return s, err
+		return s, nil, err
 	}
 	s.Fatal = cmp.Or(s.Fatal, problem)
 	for _, x := range c.extensions {
@@ -64,7 +69,7 @@ func (c *rollCluster) buildRollSnapshot(ctx context.Context, w step.Snapshot) (s
 			err = x.Amend(ctx, w, c.step, &s)
 		}
 	}
-	return s, err
+	return s, inv.pods, err
 }
 
 // matchNodes finds the instances' Nodes. It fails if there is none: the API server may be another cluster's, and then every
@@ -104,7 +109,8 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index st
 	for _, n := range index.All() {
 		works[n.Name] = health.NodeProblem(n) == "" && !drain.IsDraining(n)
 	}
-	err = c.eachPod(ctx, func(p *corev1.Pod) {
+	err = c.env.EachPod(ctx, func(p *corev1.Pod) {
+		inv.pods = append(inv.pods, workload.Summarize(p))
 		node := p.Spec.NodeName
 		if p.Namespace == metav1.NamespaceSystem && isPodReady(p) && hasNodeNameSuffix(p) {
 			inv.readyStaticPods[p.Name] = true
@@ -121,22 +127,6 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index st
 		} // any other is left over from a terminated instance
 	})
 	return failures, err
-}
-
-// eachPod calls visit with every pod that has not succeeded, a page at a time.
-func (r *Replacer) eachPod(ctx context.Context, visit func(*corev1.Pod)) error {
-	for options := (metav1.ListOptions{Limit: step.PageSize, FieldSelector: "status.phase!=Succeeded"}); ; {
-		page, err := r.env.Kube.CoreV1().Pods(metav1.NamespaceAll).List(ctx, options)
-		if err != nil {
-			return fmt.Errorf("list pods: %w", err)
-		}
-		for n := range page.Items {
-			visit(&page.Items[n])
-		}
-		if options.Continue = page.Continue; options.Continue == "" {
-			return nil
-		}
-	}
 }
 
 // isIgnoredPod reports whether a pod is exempt from validation. dns-controller has a check of its own while nodes need it, and

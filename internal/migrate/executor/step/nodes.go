@@ -80,3 +80,19 @@ func (x NodeIndex) ForInstance(i cloud.Instance) *corev1.Node {
 // WithAddress returns the Nodes that have an instance's address. That is weaker than [ForInstance]: addresses are used
 // again, and in other clusters too.
 func (x NodeIndex) WithAddress(i cloud.Instance) []*corev1.Node { return x.byKey[i.Addr.String()] }
+
+// EachPod calls visit with every pod that has not succeeded, a page at a time.
+func (e *Env) EachPod(ctx context.Context, visit func(*corev1.Pod)) error {
+	for options := (metav1.ListOptions{Limit: PageSize, FieldSelector: "status.phase!=Succeeded"}); ; {
+		page, err := e.Kube.CoreV1().Pods(metav1.NamespaceAll).List(ctx, options)
+		if err != nil {
+			return fmt.Errorf("list pods: %w", err)
+		}
+		for n := range page.Items {
+			visit(&page.Items[n])
+		}
+		if options.Continue = page.Continue; options.Continue == "" {
+			return nil
+		}
+	}
+}

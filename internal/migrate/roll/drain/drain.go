@@ -52,6 +52,9 @@ type Config struct {
 	RetryInterval time.Duration
 	// OnWait is called right before the drain logs what it waits for, with that line and the pod that it names. Default none.
 	OnWait func(line string, first BlockedPod)
+	// Pace calls evict for each of the node's pods when it may be evicted, and returns when it has done so for all. evict does not
+	// block. Default: all at once.
+	Pace func(ctx context.Context, pods []corev1.Pod, evict func(corev1.Pod)) error
 }
 
 // DefaultRetryInterval is the default of [Config.RetryInterval].
@@ -114,6 +117,9 @@ var errNodeGone = errors.New("the node is gone")
 // did not complete returns a [*BlockedError].
 func Node(ctx context.Context, c Config, name string, log func(line string)) error {
 	c.Timeout, c.RetryInterval = cmp.Or(c.Timeout, defaultTimeout), cmp.Or(c.RetryInterval, DefaultRetryInterval)
+	if c.Pace == nil {
+		c.Pace = allAtOnce
+	}
 	within, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	switch err := Cordon(within, c.Client, name); {
@@ -186,25 +192,48 @@ func isProbe(p corev1.Pod) bool {
 	return p.Namespace == metav1.NamespaceSystem && strings.HasPrefix(p.Name, "muster-")
 }
 
-// evictAll evicts all pods in parallel and waits until they are gone.
+// evictAll evicts the pods in parallel, each when its turn has come, and waits until they are gone.
 func (d *drainer) evictAll(ctx context.Context) error {
 	pods, err := d.listEvictablePods(ctx)
 	if err != nil {
 		return err
 	}
-	errs := make([]error, len(pods))
+
+	// An eviction that fails for good ends the wait of the pods whose turn has not come.
+	pacing, stopPacing := context.WithCancel(ctx)
+	defer stopPacing()
+	failures := make(chan error, len(pods))
 	var evictions sync.WaitGroup
-	for n, p := range pods {
+	paced := d.Pace(pacing, pods, func(p corev1.Pod) {
 		if metav1.GetControllerOf(&p) == nil && !isProbe(p) {
 			d.logf("pod %s/%s has no controller, so it will not be recreated after its eviction", p.Namespace, p.Name)
 		}
-		evictions.Go(func() { errs[n] = d.evictPod(ctx, p) })
-	}
+		evictions.Go(func() {
+			if err := d.evictPod(ctx, p); err != nil {
+				failures <- err
+				stopPacing()
+			}
+		})
+	})
 	evictions.Wait()
-	if err := errors.Join(errs...); err != nil {
+	close(failures)
+
+	var errs []error
+	for err := range failures {
+		errs = append(errs, err)
+	}
+	if err := cmp.Or(errors.Join(errs...), paced); err != nil {
 		return err
 	}
 	return d.awaitDeletion(ctx, pods)
+}
+
+// allAtOnce is the default of [Config.Pace].
+func allAtOnce(_ context.Context, pods []corev1.Pod, evict func(corev1.Pod)) error {
+	for _, p := range pods {
+		evict(p)
+	}
+	return nil
 }
 
 // evictPod retries until the eviction is accepted or the pod is gone. Calls that the API server does not answer are retried.

@@ -9,7 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/workload"
 )
 
 const (
@@ -19,17 +21,23 @@ const (
 
 // NodeProblem returns why a Node's conditions fail validation; empty if they pass. A cordon is not a problem.
 func NodeProblem(n *corev1.Node) string {
-	ready := false
+	ready, why := false, ""
 	for _, c := range n.Status.Conditions {
 		if c.Type == corev1.NodeNetworkUnavailable && c.Status == corev1.ConditionTrue {
 			return "has the condition NetworkUnavailable"
 		}
-		ready = ready || c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+		if c.Type == corev1.NodeReady {
+			ready, why = c.Status == corev1.ConditionTrue, humanize.Line(c.Message)
+		}
 	}
-	if !ready {
-		return "is not Ready"
+
+	switch {
+	case ready:
+		return ""
+	case why != "":
+		return "is not Ready (" + why + ")"
 	}
-	return ""
+	return "is not Ready"
 }
 
 // PodFailure returns why a pod fails validation; false if it passes. Only critical pods can fail.
@@ -59,7 +67,10 @@ func PodFailure(p *corev1.Pod) (roll.Failure, bool) {
 	default:
 		return roll.Failure{}, false
 	}
-	if len(notReady) > 0 {
+
+	if why := workload.DescribeTrouble(p); why != "" {
+		f.Reason += ": it " + why
+	} else if len(notReady) > 0 {
 		f.Reason += " (" + strings.Join(notReady, ", ") + ")"
 	}
 	return f, true

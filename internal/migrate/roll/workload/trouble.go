@@ -1,0 +1,169 @@
+package workload
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/muster-dev/muster/internal/humanize"
+)
+
+// A trouble is the cluster's own reason why a pod is not ready. The zero value is none: the pod may simply be starting.
+type trouble struct {
+	kind troubleKind
+	// text continues a sentence that begins with the pod, such as "cannot be scheduled: 0/3 nodes are available: ...".
+	text string
+	// patience is how long the trouble may last before it counts as lasting; 0 if time alone does not decide that.
+	patience time.Duration
+}
+
+type troubleKind int
+
+const (
+	noTrouble troubleKind = iota
+	// unschedulable: no node takes the pod.
+	unschedulable
+	// crashing: a container has ended several times.
+	crashing
+	// refused: the API server, the kubelet, the container runtime or a registry has returned an error.
+	refused
+)
+
+// How long a reason may last. A fresh node gives many of them for a while: its registry limits pulls, and its CNI and CSI plugins
+// are still starting.
+const (
+	// definite is for an answer that does not change by itself. The kubelet has then tried a pull three times, after 0, 10 and 30 s.
+	definite = 30 * time.Second
+	// unlikely is for a failure that rarely ends by itself. It leaves an autoscaler time to launch a node.
+	unlikely = 90 * time.Second
+	// doubtful is for a failure that often ends by itself. It is the kubelet's longest back-off.
+	doubtful = 5 * time.Minute
+	// slowDetach is longer than the 6 minutes after which the controller manager detaches a volume by force.
+	slowDetach = 8 * time.Minute
+)
+
+// A container counts as crashing from this many restarts on. One restart is common while a pod's dependencies move too.
+const crashingRestarts = 2
+
+// DescribeTrouble returns the cluster's reason why a pod is not ready, such as "cannot be scheduled: ..."; empty if it gives none.
+func DescribeTrouble(p *corev1.Pod) string { return troubleOf(p).text }
+
+// troubleOf returns what a pod's status says against it.
+func troubleOf(p *corev1.Pod) trouble {
+	if p.Status.Phase == corev1.PodFailed && p.Status.Reason != "" {
+		return trouble{refused, "was ended by the kubelet: " + quote(p.Status.Reason, p.Status.Message), unlikely}
+	}
+
+	for _, c := range p.Status.Conditions {
+		if c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable {
+			why, _, _ := strings.Cut(c.Message, " preemption:") // which only repeats it
+			return trouble{unschedulable, "cannot be scheduled: " + quote("", strings.TrimSuffix(why, ".")), unlikely}
+		}
+	}
+
+	for _, c := range containerStatuses(p) {
+		if t := containerTrouble(c); t.kind != noTrouble {
+			return t
+		}
+	}
+	return trouble{}
+}
+
+func containerStatuses(p *corev1.Pod) []corev1.ContainerStatus {
+	if len(p.Status.InitContainerStatuses) == 0 {
+		return p.Status.ContainerStatuses
+	}
+	return slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
+}
+
+// containerTrouble knows the kubelet's reasons from pkg/kubelet/images/types.go and pkg/kubelet/kuberuntime/kuberuntime_container.go.
+func containerTrouble(c corev1.ContainerStatus) trouble {
+	waiting := cmp.Or(c.State.Waiting, &corev1.ContainerStateWaiting{})
+	said := quote(waiting.Reason, waiting.Message)
+
+	switch waiting.Reason {
+	case "InvalidImageName", "ErrImageNeverPull":
+		return trouble{refused, "cannot get its image: " + said, definite}
+	case "ErrImagePull", "ImagePullBackOff", "ImageInspectError", "RegistryUnavailable", "SignatureValidationFailed":
+		return trouble{refused, "cannot pull its image: " + said, patienceWithPull(waiting.Message)}
+	case "CreateContainerConfigError", "CreateContainerError", "RunContainerError", "PreCreateHookError", "PreStartHookError":
+		return trouble{refused, "cannot start container " + c.Name + ": " + said, unlikely}
+	}
+
+	exit := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+	hasSucceeded := c.State.Terminated != nil && c.State.Terminated.ExitCode == 0 && c.Ready // as an init container does
+	if c.RestartCount < crashingRestarts || exit == nil || hasSucceeded {
+		return trouble{}
+	}
+	text := fmt.Sprintf("is in a crash loop (CrashLoopBackOff): container %s has ended with exit code %d: %s", c.Name, exit.ExitCode, quote(exit.Reason, exit.Message))
+	return trouble{kind: crashing, text: text}
+}
+
+// patienceWithPull tells a registry's refusal from its being busy or out of reach, by containerd's message.
+func patienceWithPull(message string) time.Duration {
+	refusals := []string{
+		"not found", "manifest unknown", "access denied", "unauthorized", "403 forbidden", "no basic auth credentials", "no match for platform",
+		"no such host", "no longer supported",
+	}
+	for _, refusal := range refusals {
+		if strings.Contains(strings.ToLower(message), refusal) {
+			return definite
+		}
+	}
+	return doubtful
+}
+
+// troubleOfEvent returns what an object's latest event says against it. The status of a pod does not show a volume or a sandbox that
+// fails, and there is no pod at all if the API server refuses it.
+func troubleOfEvent(e corev1.Event) trouble {
+	if e.Type != corev1.EventTypeWarning {
+		return trouble{}
+	}
+
+	said := quote(e.Reason, e.Message)
+	switch e.Reason {
+	case "FailedCreate":
+		return troubleOfCreation(said)
+	case "FailedMount":
+		if strings.Contains(e.Message, "hostPath type check failed") || strings.HasSuffix(e.Message, "not found") {
+			return trouble{refused, "cannot mount a volume: " + said, unlikely}
+		}
+		return trouble{refused, "cannot mount a volume: " + said, slowDetach}
+	case "FailedAttachVolume":
+		return trouble{refused, "cannot attach a volume: " + said, slowDetach}
+	case "FailedCreatePodSandBox", "NetworkNotReady":
+		return trouble{refused, "cannot get a sandbox: " + said, doubtful}
+	}
+	return trouble{text: "is not ready: " + said}
+}
+
+// troubleOfCreation is the trouble of a pod that the API server refuses. A webhook may be unreachable only because its own pod is moving.
+func troubleOfCreation(said string) trouble {
+	return trouble{refused, "cannot be created: " + said, unlikely}
+}
+
+// quote returns a reason and a message of the cluster as one line. A long message keeps both its ends, since that of a wrapped error has
+// the cause.
+func quote(reason, message string) string {
+	const head, tail = 140, 140
+	message = strings.Join(strings.Fields(message), " ")
+	if len(message) > head+tail {
+		message = humanize.Clip(message, head) + " " + strings.ToValidUTF8(message[len(message)-tail:], "")
+	}
+
+	if reason == "" || message == "" {
+		return reason + message
+	}
+	return reason + ": " + message
+}
+
+// isCrowdedOut reports whether only a topology spread constraint keeps a pod from some node. A cordoned node still counts as a place
+// without pods, so such a pod may have to wait until that Node is deleted.
+func (t trouble) isCrowdedOut() bool {
+	const constraint = "didn't match pod topology spread constraints"
+	return t.kind == unschedulable && strings.Count(t.text, constraint) > strings.Count(t.text, constraint+" (missing required label)")
+}
