@@ -123,6 +123,7 @@ func printMeasurements(w io.Writer, run runstate.Record) {
 		return
 	}
 	fmt.Fprintf(w, "The migration replaced %s in %s.\n%s\n", humanize.Count(r.Replacements.Total, "node"), formatRunTime(r.Took), r.DescribeAvailability())
+	printWorkloads(w, r.Workloads)
 }
 
 func formatRunTime(d time.Duration) string { return humanize.Minutes(max(int(d/time.Minute), 1)) }

@@ -189,6 +189,10 @@ func (m *migration) askToContinue(ctx context.Context, view statusView, approves
 func (m *migration) proceed(ctx context.Context, r openRun, consent runner.Consent) error {
 	cfg := r.Config()
 	result, err := m.runLive(ctx, m.s, r, consent)
+	if err == nil && result.Stop.Cause == runstate.CauseWorkload && question.CanAsk(m.s) && !m.yes {
+		return m.askAboutWorkloads(ctx, result, cfg)
+	}
+
 	asks := result.Prompt != nil && cfg.EndForApproval
 	migrated := result.Ended == runstate.EndedDone && cfg.Plan.Problem.To == cluster.None
 	if err != nil || !asks && !migrated {

@@ -57,6 +57,7 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 		fmt.Fprintf(w, "nothing to do: %s\n", r.Why)
 	case runstate.EndedDone:
 		fmt.Fprintf(w, "Done. %s is in DNS mode %s, after %s.\n", o.Name, cfg.Plan.Problem.DescribeTarget(), humanize.Count(len(cfg.Plan.Steps), "step"))
+		printWorkloads(w, r.Workloads)
 		if cfg.Plan.KeepsControlPlane() {
 			fmt.Fprintf(w, "The control plane was not replaced: it is as kOps %s configured it, and still uses gossip.\n", cmp.Or(cfg.Plan.KopsVersion(), "last"))
 			fmt.Fprintf(w, "To migrate to None: %s\n", o.Shell().Muster("migrate"))
@@ -64,6 +65,7 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 		fmt.Fprintf(w, "To save the report: %s\n", o.saveReportCommand())
 	case runstate.EndedRolledBack:
 		fmt.Fprintf(w, "Rolled back. %s is in %s.\n", o.Name, reconcile.DescribeTarget(cfg.To))
+		printWorkloads(w, r.Workloads)
 		for _, what := range cfg.LeftBehind() {
 			fmt.Fprintf(w, "Not removed, if the run created it: %s\n", what)
 		}

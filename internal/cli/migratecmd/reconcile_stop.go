@@ -70,6 +70,13 @@ func (f *runFlags) addWaysOn(rows *runstate.Rows, stop runstate.Stop, d journal.
 	if !stop.Overdue {
 		rows.AddCommands("resume", f.resumeCommand(d))
 	}
+	if len(stop.IgnorePods) > 0 {
+		without := f.resumeCommand(d)
+		for _, pattern := range stop.IgnorePods {
+			without = without.Flag("--ignore-pod", pattern)
+		}
+		rows.AddCommands("without it", without)
+	}
 	switch {
 	case !canRollBack, stop.Cluster == runstate.EtcdDataLost: // a rollback brings no data back
 	case stop.Cluster == runstate.APIDown:
@@ -112,6 +119,11 @@ func joinParagraphs(texts ...string) string {
 // stopError returns the error of a run that has stopped: what happened, what state the cluster is in, and what to type. Its
 // first line is complete by itself, since a fleet shows only that. Long evidence goes to w.
 func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconcile.Config) error {
+	return errors.New(joinParagraphs(describeCause(w, r, cfg), o.describeStop(r, cfg.Direction, o.inspectCommands(r)...)))
+}
+
+// describeCause returns where a run has stopped, and why. Long evidence goes to w.
+func describeCause(w io.Writer, r reconcile.Result, cfg reconcile.Config) string {
 	_, title, _ := strings.Cut(r.Step, ", ") // which the only action of a step repeats
 	why, evidence, _ := strings.Cut(strings.TrimPrefix(r.Why, title+": "), "\n")
 	if len(r.Changed) > 0 {
@@ -129,8 +141,7 @@ func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconc
 	if successors := describeSuccessors(r.Outage); successors != "" {
 		fmt.Fprintln(w, successors)
 	}
-	what := map[journal.Direction]string{journal.Back: "the rollback ", journal.Abort: "the abort "}[cfg.Direction] + r.Ended + describeStep(r) + ": " + why
-	return errors.New(joinParagraphs(what, o.describeStop(r, cfg.Direction, o.inspectCommands(r)...)))
+	return map[journal.Direction]string{journal.Back: "the rollback ", journal.Abort: "the abort "}[cfg.Direction] + r.Ended + describeStep(r) + ": " + why
 }
 
 // inspectCommands returns commands that show more about a stop, and change nothing.

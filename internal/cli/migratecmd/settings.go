@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/probesource"
 	"github.com/muster-dev/muster/internal/migrate/runner"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // settings are the values of the flags that configure a run. [flagMemory] has those that are in effect.
@@ -53,8 +54,8 @@ func (x *settings) addExecutorFlags(cmd *cobra.Command) {
 	f.DurationVar(&x.JoinTimeout, "join-timeout", 15*time.Minute, "how long a new node, or the cluster, may fail validation during a rolling replacement; then the run stops")
 	f.DurationVar(&x.MinReady, "min-ready", 10*time.Second, "how long a new node, and the cluster, must pass validation before the next node is drained")
 	f.DurationVar(&x.PostDrainDelay, "post-drain-delay", 5*time.Second, "pause between draining a node and terminating its instance")
-	f.StringSliceVar(&x.IgnorePods, "ignore-pod", nil, "critical `pods` that validation ignores, as NAMESPACE/NAME, in which * matches any text")
-	f.DurationVar(&x.DrainTimeout, "drain-timeout", 15*time.Minute, "how long draining one node may take, including its pods' grace periods; then the run stops")
+	f.StringSliceVar(&x.IgnorePods, runstate.IgnorePodFlag, nil, "`pods` that validation ignores and that need not come back after their eviction, as NAMESPACE/NAME, in which * matches any text")
+	f.DurationVar(&x.DrainTimeout, "drain-timeout", 15*time.Minute, "how long draining one node may take, including its pods' grace periods, and how long an evicted pod may take to come back; then the run stops")
 	f.DurationVar(&x.ApplyTimeout, "apply-timeout", 2*time.Hour, "how long to wait for you to apply a step; then the run stops (plans via terraform)")
 	f.StringVar(&x.ProbeImage, "probe-image", "", "container `image` with muster as its entry point, to probe the API from workers (default: no probes from workers)")
 	f.DurationVar(&x.ProbeInterval, "probe-interval", probesource.DefaultInterval, "pause between two probes of an API address; 20 are sent before the first change")

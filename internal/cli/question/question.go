@@ -47,6 +47,9 @@ const (
 	No       = "no"
 	Later    = "later"
 	Rollback = "rollback"
+	Retry    = "retry"
+	Ignore   = "ignore"
+	Stop     = "stop"
 )
 
 // Choose asks until the answer is one of choices, or its beginning. There is no default, since Enter may have been pressed long
