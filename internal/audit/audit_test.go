@@ -196,6 +196,8 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU723": {both(gossiping, func(in *Input) { cps(in).HealthCheckType = "ELB" }), gossiping},
 		"MU724": {withRun(RunInspection{PodRefusal: "every pod needs the label team"}), gossiping},
 		"MU725": {both(gossiping, func(in *Input) { in.Inspection.Previews.FullRoles = []FullRole{{workersRole, 11000}} }), gossiping},
+		"MU726": {withRun(RunInspection{Webhooks: []Webhook{{Name: "policy.example.com", BlocksControlPlane: true}}}), gossiping},
+		"MU727": {withRun(RunInspection{Webhooks: []Webhook{{Name: "policy.example.com"}}}), gossiping},
 		"MU330": {both(gossiping, withFields(t, tolerantCoreDNS)), gossiping},
 		"MU605": {func(in *Input) { in.Spec.DNSControllerGossip = &cluster.GossipConfig{} }, none},
 		"MU606": {func(in *Input) { in.Spec.Terraform = true }, none},

@@ -18,6 +18,7 @@ type RunInspection struct {
 	Health      *Health
 	Budgets     []Budget
 	NodeVolumes []NodeVolume
+	Webhooks    []Webhook
 
 	EtcdControl []EtcdControl
 	// EtcdElsewhere names the etcd clusters whose backup store Muster cannot open.
@@ -44,6 +45,7 @@ func checkRunPreconditions(in Input, r *Report) {
 	for _, check := range []func(Input, *Report){
 		checkEtcdControl, checkEtcdVolumes, checkEtcdBackups, checkDisruptionBudgets, checkNodeVolumes, checkFreeSubnetAddresses, checkSuspendedProcesses,
 		checkGroupSettings, checkProbePods, checkClusterValidation, checkCordonedGroups, reportManuallyReplacedGroups, reportSkippedRunChecks,
+		checkWebhooks,
 	} {
 		check(in, r)
 	}

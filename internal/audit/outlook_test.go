@@ -46,6 +46,7 @@ func reached(to cluster.DNSMode) change {
 func TestFindingsAreResolvedByTheirDNSMode(t *testing.T) {
 	// reached replaces boot configurations, and so resolves what is wrong with them.
 	boots := []string{"MU322", "MU501", "MU502"}
+	beforeRun := []string{mirrorNeedsAssets, groupSetting, probePodsRefused, webhookDeadlocks, webhookIsARisk}
 	seen := map[string]bool{}
 	for id, c := range findingCases(t) {
 		for start, from := range map[string]change{"gossip": gossiping, "as it is": func(*Input) {}} {
@@ -77,7 +78,7 @@ func TestFindingsAreResolvedByTheirDNSMode(t *testing.T) {
 				case f.ResolvedBy == cluster.None && r.DNSMode != cluster.None && in.Spec.DNSMode(kops.Release136) == cluster.Hybrid && !hybrid:
 					t.Error("said to be gone after none, and gone in hybrid")
 				case id == TooOld, id == specReverted: // no migration starts while it is there
-				case f.ResolvedBy == Unresolved && (strings.HasPrefix(id, "MU71") || slices.Contains([]string{mirrorNeedsAssets, groupSetting, probePodsRefused}, id)): // only checked while a run is ahead
+				case f.ResolvedBy == Unresolved && (strings.HasPrefix(id, "MU71") || slices.Contains(beforeRun, id)): // only checked while a run is ahead
 				case f.ResolvedBy == Unresolved && !none && !slices.Contains(boots, id) && id != "MU700": // another blocker hides that one
 					t.Error("said to stay, and gone in none")
 				case f.ResolvedBy == "" || f.Blocks == "":

@@ -308,6 +308,12 @@ var rules = []Rule{
 	{roleIsFull, High, migrationStages, Unresolved, 0, "the inline policies of an IAM role would be too large",
 		"IAM would refuse Muster's temporary policy, or kOps's new one in the middle of an update", "https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas.html",
 		"move statements from spec.additionalPolicies to a managed policy, name that in spec.externalPolicies, and apply this with your current kOps"},
+	{webhookDeadlocks, High, migrationStages, Unresolved, 0, "a webhook would stop new pods for good",
+		"a webhook that fails closed refuses what it covers while it cannot be reached, also the pods that would make it reachable", webhookPractices,
+		"exempt the namespaces of those pods from the webhook"},
+	{webhookIsARisk, Medium, nil, Unresolved, actBeforeStart, "a webhook may stop new pods",
+		"a webhook that fails closed refuses what it covers while it cannot be reached, also the pods that would make it reachable", webhookPractices,
+		"exempt the namespaces of those pods from the webhook"},
 
 	{objectMissing, Critical, newNodesAndMigration, Unresolved, riskToNodes | brokenNodes, "the state store lacks an object that nodes read at boot",
 		"running nodes look healthy, but the replacement of a control-plane node would not boot", kopsDocs + "boot-sequence/",

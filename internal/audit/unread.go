@@ -48,6 +48,15 @@ func reportDeniedReads(in Input, r *Report) {
 	}
 }
 
+// SkippedChecks returns a line for each check of [Inspection.Skipped].
+func (in Input) SkippedChecks() []string { return describeFailedReads(in.Inspection.Skipped) }
+
+func reportSkippedChecks(in Input, r *Report) {
+	for _, line := range in.SkippedChecks() {
+		r.addNotChecked("%s", line)
+	}
+}
+
 func isDeniedPolicy(p cloud.AttachedPolicy) bool { return p.Denied }
 
 func hasDeniedPolicy(role cloud.Role) bool { return slices.ContainsFunc(role.Attached, isDeniedPolicy) }

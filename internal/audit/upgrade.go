@@ -19,6 +19,7 @@ var upgradeChecks = []func(Input, *Report){
 	checkOtherManagers,
 	reportFailedInspectionReads,
 	reportDeniedReads,
+	reportSkippedChecks,
 	checkOldVersions,
 	checkPendingKubernetesVersion,
 	checkUnappliedChanges,
@@ -54,6 +55,8 @@ type Inspection struct {
 	Gaps []cloud.Gap
 	// Denied are the reads that failed for lack of a permission that release 16d3eb5 did not need. They are not in Gaps.
 	Denied []cloud.Gap
+	// Skipped are the checks that a migration can do without, such as those whose permissions are optional. They change no exit code.
+	Skipped []cloud.Gap
 }
 
 // Expectation is something that a migration will do, and that the operator should know beforehand.

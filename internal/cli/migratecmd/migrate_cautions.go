@@ -70,6 +70,9 @@ func cautionsOf(v verdict.Verdict, file plan.File, nodes map[string]cloudinit.Ev
 	for _, s := range findings.Summarize(v.Report, v.Warnings()) {
 		all = append(all, caution{severity: s.Severity, text: s.Text, finding: s.ID})
 	}
+	for _, text := range v.Input.SkippedChecks() {
+		all = append(all, caution{severity: audit.Medium, text: "Muster could not check " + text})
+	}
 	if text := v.Input.Inspection.Previews.DescribeRestoredLifetimes(); text != "" {
 		all = append(all, caution{severity: audit.Medium, text: text})
 	}

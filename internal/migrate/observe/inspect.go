@@ -63,6 +63,11 @@ func (c *Cluster) AddDeniedRead(what, why string) {
 	c.Inspection.Denied = append(c.Inspection.Denied, cloud.Gap{What: what, Why: why})
 }
 
+// AddSkippedCheck records a check of [audit.Inspection.Skipped].
+func (c *Cluster) AddSkippedCheck(what, why string) {
+	c.Inspection.Skipped = append(c.Inspection.Skipped, cloud.Gap{What: what, Why: why})
+}
+
 // describeCloudError returns the error of a read of the cloud on one line. If AWS has denied the read, it says where to get the policy.
 func (c *Cluster) describeCloudError(err error) string {
 	if c.Spec.Cloud == cluster.AWS && errors.Is(err, cloud.ErrDenied) {

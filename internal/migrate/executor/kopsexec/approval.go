@@ -11,11 +11,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
 	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/executor/webhookcheck"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 // AdviseApproval implements [reconcile.ApprovalAdviser]. Before the control plane is replaced it reports the etcd backups, what
-// is known about the successors, and an address of the API that outlasts the nodes. Before a Classic Load Balancer is replaced,
+// is known about the successors, webhooks, and an address of the API that outlasts the nodes. Before a Classic Load Balancer is replaced,
 // and before it is deleted, it reports what uses that.
 func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []string) {
 	if s.ID.DeletesLoadBalancer() {
@@ -42,7 +43,7 @@ func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []
 	if !e.env.OnAWS() {
 		lines = append(lines, describeSuccessors(ctx, seen)...)
 	}
-	return lines
+	return append(lines, webhookcheck.Advise(ctx, e.env, s)...)
 }
 
 func (e *Executor) describeBackups(ctx context.Context, seen step.Snapshot, s plan.Planned) []string {

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/executor/webhookcheck"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -31,6 +32,9 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 		e.shown = nil
 	}
 	if err := e.env.CheckEtcdKeptItsData(ctx, s); err != nil {
+		return err
+	}
+	if err := webhookcheck.Require(ctx, e.env, s, logf); err != nil {
 		return err
 	}
 	if err := loadbalancer.RememberAccess(ctx, e.env, s); err != nil {

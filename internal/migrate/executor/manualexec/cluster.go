@@ -45,7 +45,7 @@ func ForCluster(c Cluster) *Executor {
 	w := &observer{Cluster: c, controllers: &controllerprobe.Cache{Prober: c.Controllers}}
 	cfg := Config{
 		Problem: c.Plan.Problem, Steps: plan.IDs(c.Plan.Steps), Observe: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
-		Prepare: c.prepare, Advise: c.describeBackups, Env: c.Env,
+		Prepare: c.prepare, Advise: c.advise, Env: c.Env,
 		Etcd: c.Etcd(), Confirmed: c.Confirmed, Within: c.Within, Every: c.Every,
 	}
 	if c.Kube != nil {

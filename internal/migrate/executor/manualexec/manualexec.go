@@ -26,6 +26,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/executor/webhookcheck"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -102,12 +103,15 @@ func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) []string 
 	return e.cfg.Advise(ctx, s)
 }
 
-// PrepareStep fails if etcd has lost data.
-func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, _ func(string)) error {
+// PrepareStep fails if etcd has lost data, or if a webhook would keep a new control-plane node from working.
+func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(string)) error {
 	if e.cfg.Env == nil {
 		return nil
 	}
-	return e.cfg.Env.CheckEtcdKeptItsData(ctx, s)
+	if err := e.cfg.Env.CheckEtcdKeptItsData(ctx, s); err != nil {
+		return err
+	}
+	return webhookcheck.Require(ctx, e.cfg.Env, s, logf)
 }
 
 // observeTimeout bounds one observation of the cluster.

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/etcdpin"
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
+	"github.com/muster-dev/muster/internal/migrate/executor/webhookcheck"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
@@ -88,6 +89,11 @@ func (c Cluster) etcdDataProblem(ctx context.Context) (string, error) {
 		return "", err
 	}
 	return etcdguard.DataProblem(ctx, seen, false)
+}
+
+// advise returns what the operator should know before a step.
+func (c Cluster) advise(ctx context.Context, s plan.Planned) []string {
+	return append(c.describeBackups(ctx, s), webhookcheck.Advise(ctx, c.Env, s)...)
 }
 
 // describeBackups reports the backups of etcd before a step that replaces the control plane.

@@ -104,6 +104,17 @@ func (b *indexedBudget) allowsEviction(p *corev1.Pod) bool {
 	return b.summary.Current && status.DisruptionsAllowed > 0
 }
 
+// keepsOneOf reports whether a budget that covers a pod requires at least one healthy pod.
+func (x budgetIndex) keepsOneOf(p podSummary) bool {
+	for _, b := range x[p.Metadata.Namespace] {
+		if b.summary.Desired > 0 && b.selector.Matches(labels.Set(p.Metadata.Labels)) {
+			return true
+		}
+	}
+
+	return false
+}
+
 // blockingBudgets returns the budgets that would refuse the eviction of a recorded pod.
 func (x budgetIndex) blockingBudgets() (all []audit.Budget) {
 	for _, namespace := range slices.Sorted(maps.Keys(x)) {

@@ -18,7 +18,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
@@ -26,6 +25,12 @@ import (
 
 // maxPageBytes bounds one page of a list.
 const maxPageBytes = 32 << 20
+
+// API is a cluster's API server.
+type API interface {
+	// Get decodes the JSON at a path into answer. limit is in bytes.
+	Get(ctx context.Context, path string, query url.Values, limit int64, answer any) error
+}
 
 // Inspect reads into c what the upgrade checks need, including the cluster's PodDisruptionBudgets, PersistentVolumes, Nodes and pods.
 func Inspect(ctx context.Context, c *observe.Cluster, api observe.API) error {
@@ -54,10 +59,16 @@ func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) err
 	if err := eachObject(ctx, api, "/apis/policy/v1/poddisruptionbudgets", budgets.add); err != nil {
 		c.AddInspectionGap("PodDisruptionBudgets", humanize.Line(err.Error()))
 	}
+	hooks, err := readWebhookIndex(ctx, api)
+	if err != nil {
+		c.AddInspectionGap(audit.GapWebhooks, humanize.Line(err.Error()))
+	}
+
 	err = eachObject(ctx, api, "/api/v1/pods", func(summary podSummary) {
 		volumes.recordPod(summary)
 		p := summary.toPod()
 		g, onInstance := groups[p.Spec.NodeName]
+		hooks.recordPod(summary, g.Role, budgets)
 		if f, fails := podFailure(p, onInstance); fails {
 			status.Failures = append(status.Failures, f)
 		}
@@ -68,8 +79,15 @@ func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) err
 	if err != nil {
 		return err
 	}
+
+	judged := hooks.judge(c.Spec)
+	c.Inspection.Run.Webhooks = judged.Found
+	if judged.Skipped != "" {
+		c.AddSkippedCheck(audit.GapWebhooks, judged.Skipped)
+	}
+
 	err = eachObject(ctx, api, "/api/v1/persistentvolumes", volumes.add)
-	if refusal, ok := errors.AsType[*kube.StatusError](err); ok && refusal.Denied() {
+	if isDenied(err) {
 		c.AddDeniedRead("PersistentVolumes", humanize.Line(err.Error())+"; allow the kubeconfig's user to list persistentvolumes")
 	} else if err != nil {
 		c.AddInspectionGap("PersistentVolumes", humanize.Line(err.Error()))
@@ -154,36 +172,18 @@ func (x nodesByInstance) validate(g cloud.Group, status *audit.Health) (names []
 	return names
 }
 
-// nodeSummary and podSummary have only the fields that are needed, which makes a large cluster much cheaper to decode.
-type (
-	nodeSummary struct {
-		Metadata struct {
-			Name   string
-			Labels map[string]string
-		}
-		Spec   corev1.NodeSpec
-		Status struct{ Conditions []corev1.NodeCondition }
+// nodeSummary has only the fields that are needed, which makes a large cluster much cheaper to decode.
+type nodeSummary struct {
+	Metadata struct {
+		Name   string
+		Labels map[string]string
 	}
-	podSummary struct {
-		Metadata metav1.ObjectMeta
-		Spec     struct {
-			NodeName, PriorityClassName string
-			Volumes                     []struct {
-				Name                  string
-				PersistentVolumeClaim *corev1.PersistentVolumeClaimVolumeSource
-				Ephemeral             *struct{}
-			}
-		}
-		Status corev1.PodStatus
-	}
-)
-
-func (s podSummary) toPod() *corev1.Pod {
-	return &corev1.Pod{ObjectMeta: s.Metadata, Spec: corev1.PodSpec{NodeName: s.Spec.NodeName, PriorityClassName: s.Spec.PriorityClassName}, Status: s.Status}
+	Spec   corev1.NodeSpec
+	Status struct{ Conditions []corev1.NodeCondition }
 }
 
 // eachObject visits the objects of a collection, a page at a time.
-func eachObject[T any](ctx context.Context, api observe.API, collection string, visit func(T)) error {
+func eachObject[T any](ctx context.Context, api API, collection string, visit func(T)) error {
 	for query := (url.Values{"limit": {"500"}}); ; {
 		var page struct {
 			Metadata struct{ Continue string }

@@ -1,0 +1,100 @@
+// Package webhookcheck checks the admission webhooks again before the control plane is replaced. Hours may have passed since the audit,
+// and whatever manages a webhook may have reverted its fix.
+package webhookcheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/retry"
+)
+
+const notChecked = "not checked: " + audit.GapWebhooks + ": "
+
+// Require returns an error, with the fix, if a webhook would keep the new control plane of a step from working. It never stops a rollback,
+// which has to end. What cannot be read is only logged, since a run with printed commands needs no access to the API.
+func Require(ctx context.Context, env *step.Env, s plan.Planned, logf func(string)) error {
+	if s.Reverts {
+		return nil
+	}
+
+	var result workloads.Webhooks
+	err := retry.Read(ctx, 0, func() (err error) {
+		result, err = read(ctx, env, s)
+		return err
+	})
+	if err != nil {
+		logf(notChecked + humanize.Line(err.Error()))
+		return ctx.Err()
+	}
+	if result.Skipped != "" {
+		logf(notChecked + result.Skipped)
+	}
+
+	var blockers []error
+	for _, w := range result.Found {
+		if w.BlocksControlPlane {
+			blockers = append(blockers, errors.New(describe(w, env)))
+		}
+	}
+
+	return retry.Permanent(errors.Join(blockers...))
+}
+
+// Advise returns the warnings about webhooks for the approval of a step, or for the start of a rollback.
+func Advise(ctx context.Context, env *step.Env, s plan.Planned) (lines []string) {
+	result, err := read(ctx, env, s)
+	if err != nil {
+		return []string{notChecked + humanize.Line(err.Error())}
+	}
+
+	for _, w := range result.Found {
+		switch {
+		case w.BlocksControlPlane && !s.Reverts:
+			lines = append(lines, "warning: the step will stop, because "+describe(w, env))
+		case w.ThreatensControlPlane:
+			lines = append(lines, "warning: "+describe(w, env))
+		}
+	}
+	if result.Skipped != "" {
+		lines = append(lines, notChecked+result.Skipped)
+	}
+
+	return lines
+}
+
+func describe(w audit.Webhook, env *step.Env) string {
+	return fmt.Sprintf("%s (%s); %s", w, w.ID(), w.Fix(env.Shell))
+}
+
+func read(ctx context.Context, env *step.Env, s plan.Planned) (workloads.Webhooks, error) {
+	if env.Kube == nil || s.ID.Replaces() != cluster.RoleControlPlane {
+		return workloads.Webhooks{}, nil
+	}
+	if s.Reverts && env.IsAPIDown(ctx) {
+		return workloads.Webhooks{}, nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, observe.InspectTimeout)
+	defer cancel()
+
+	readSpec := func(ctx context.Context) (*cluster.Cluster, error) {
+		stored, err := observe.ReadStore(ctx, env.Store, env.Problem.Cluster)
+		if err != nil {
+			return nil, err
+		}
+
+		return stored.Spec, nil
+	}
+
+	return workloads.ReadWebhooks(ctx, typed.Reader{Client: env.Kube}, readSpec)
+}

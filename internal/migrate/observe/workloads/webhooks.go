@@ -1,0 +1,186 @@
+package workloads
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/observe/webhooks"
+)
+
+// Webhooks is the result of a check of the admission webhooks.
+type Webhooks struct {
+	Found []audit.Webhook
+	// Skipped says why some or all could not be checked with the kubeconfig's permissions; usually empty.
+	Skipped string
+}
+
+// ReadWebhooks checks the admission webhooks, and nothing else. It calls readSpec only if there is one that could be a risk.
+func ReadWebhooks(ctx context.Context, api API, readSpec func(context.Context) (*cluster.Cluster, error)) (Webhooks, error) {
+	x, err := readWebhookIndex(ctx, api)
+	if err != nil || len(x.Configurations) == 0 {
+		return Webhooks{Skipped: x.skipped}, err
+	}
+
+	spec, err := readSpec(ctx)
+	if err != nil {
+		return Webhooks{}, err
+	}
+
+	roles := map[string]cluster.Role{}
+	err = eachObject(ctx, api, "/api/v1/nodes", func(n nodeSummary) {
+		roles[n.Metadata.Name] = cluster.RoleNode
+		if _, isControlPlane := n.Metadata.Labels["node-role.kubernetes.io/control-plane"]; isControlPlane {
+			roles[n.Metadata.Name] = cluster.RoleControlPlane
+		}
+	})
+	if err != nil {
+		return skipIfDenied(err)
+	}
+
+	budgets := budgetIndex{}
+	if err := eachObject(ctx, api, "/apis/policy/v1/poddisruptionbudgets", budgets.add); err != nil {
+		return skipIfDenied(err)
+	}
+
+	err = eachObject(ctx, api, "/api/v1/pods", func(p podSummary) { x.recordPod(p, roles[p.Spec.NodeName], budgets) })
+	if err != nil {
+		return skipIfDenied(err)
+	}
+
+	return x.judge(spec), nil
+}
+
+func skipIfDenied(err error) (Webhooks, error) {
+	if isDenied(err) {
+		return Webhooks{Skipped: humanize.Line(err.Error())}, nil
+	}
+
+	return Webhooks{}, err
+}
+
+func isDenied(err error) bool {
+	refusal, ok := errors.AsType[*kube.StatusError](err)
+
+	return ok && refusal.Denied()
+}
+
+func isNotFound(err error) bool {
+	refusal, ok := errors.AsType[*kube.StatusError](err)
+
+	return ok && refusal.NotFound()
+}
+
+// webhookIndex collects what [webhooks.Judge] needs. It has only the configurations that could be a risk; without one it needs no pods.
+type webhookIndex struct {
+	webhooks.Cluster
+	skipped string
+}
+
+// readWebhookIndex reads all but the pods. After an error or a denial, the index is empty.
+func readWebhookIndex(ctx context.Context, api API) (*webhookIndex, error) {
+	x := &webhookIndex{}
+	err := x.read(ctx, api)
+	switch {
+	case isDenied(err):
+		return &webhookIndex{skipped: "the kubeconfig's user needs to list mutatingwebhookconfigurations, validatingwebhookconfigurations and services"}, nil
+	case err != nil:
+		return &webhookIndex{}, err
+	}
+
+	return x, nil
+}
+
+func (x *webhookIndex) read(ctx context.Context, api API) error {
+	for _, kind := range []string{webhooks.Mutating, webhooks.Validating} {
+		err := eachObject(ctx, api, "/apis/admissionregistration.k8s.io/v1/"+kind+"s", func(c webhooks.Configuration) {
+			if slices.ContainsFunc(c.Webhooks, webhooks.Webhook.CanDeadlock) {
+				c.Kind = kind
+				x.Configurations = append(x.Configurations, c)
+			}
+		})
+		if err != nil && !isNotFound(err) { // the API group can be turned off
+			return err
+		}
+	}
+	if len(x.Configurations) == 0 {
+		return nil
+	}
+
+	type service struct {
+		Metadata webhooks.Service
+		Spec     struct{ Selector map[string]string }
+	}
+	x.Selectors = map[webhooks.Service]map[string]string{}
+	err := eachObject(ctx, api, "/api/v1/services", func(s service) { x.Selectors[s.Metadata] = s.Spec.Selector })
+	if err != nil {
+		return err
+	}
+
+	return x.readNamespaces(ctx, api)
+}
+
+// readNamespaces makes do with kube-system if it may not list them.
+func (x *webhookIndex) readNamespaces(ctx context.Context, api API) error {
+	x.Namespaces = map[string]map[string]string{}
+	add := func(n metav1.PartialObjectMetadata) { x.Namespaces[n.Name] = n.Labels }
+	if err := eachObject(ctx, api, "/api/v1/namespaces", add); !isDenied(err) {
+		return err
+	}
+
+	var system metav1.PartialObjectMetadata
+	err := api.Get(ctx, "/api/v1/namespaces/"+metav1.NamespaceSystem, nil, maxPageBytes, &system)
+	switch {
+	case err == nil:
+		add(system)
+	case !isDenied(err):
+		return fmt.Errorf("get the namespace %s: %w", metav1.NamespaceSystem, err)
+	}
+
+	return nil
+}
+
+// recordPod records a pod. role is that of its node, or empty if the migration does not replace the node.
+func (x *webhookIndex) recordPod(p podSummary, role cluster.Role, budgets budgetIndex) {
+	if len(x.Configurations) == 0 || p.isOver() {
+		return
+	}
+
+	kind, name := p.workload()
+	pod := webhooks.Pod{
+		Namespace: p.Metadata.Namespace, Workload: name, Labels: p.Metadata.Labels, Node: p.Spec.NodeName, IP: p.Status.PodIP, Role: role,
+		HostNetwork: p.Spec.HostNetwork, Static: p.isStatic(), DaemonSet: kind == "DaemonSet", Budgeted: budgets.keepsOneOf(p),
+	}
+	for _, c := range p.Status.Conditions {
+		if c.Type == corev1.PodReady {
+			pod.Ready = c.Status == corev1.ConditionTrue
+		}
+	}
+	for _, v := range p.Spec.Volumes {
+		if v.HostPath != nil && (strings.HasPrefix(v.HostPath.Path, "/etc/cni") || strings.HasPrefix(v.HostPath.Path, "/opt/cni")) {
+			pod.InstallsCNI = true
+		}
+	}
+
+	x.Pods = append(x.Pods, pod)
+}
+
+// judge is called after all pods are recorded.
+func (x *webhookIndex) judge(spec *cluster.Cluster) Webhooks {
+	x.Spec = spec
+	found, undecided := webhooks.Judge(x.Cluster)
+	if len(undecided) > 0 {
+		x.skipped = "the kubeconfig's user needs to list namespaces, by whose labels " + undecided[0] + " selects pods"
+	}
+
+	return Webhooks{Found: found, Skipped: x.skipped}
+}
