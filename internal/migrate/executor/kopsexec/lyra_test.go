@@ -87,7 +87,6 @@ type unsupervised struct{}
 func (unsupervised) Controls(context.Context) (roll.Controls, error)                 { return roll.Controls{}, nil }
 func (unsupervised) CheckLock(context.Context) error                                 { return nil }
 func (unsupervised) Begin(roll.Replacement) error                                    { return nil }
-func (unsupervised) GiveUp(string, string) error                                     { return nil }
 func (unsupervised) Terminating(string, string) error                                { return nil }
 func (unsupervised) Finish(context.Context, []roll.Replacement, roll.Progress) error { return nil }
 func (unsupervised) APIDown(func() []journal.Successor) error                        { return nil }
