@@ -2,10 +2,13 @@ package audit
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/muster-dev/muster/internal/shell"
 )
+
+const budgetBlocksToday = "MU728"
 
 // AllowBlockedDrain is the annotation with which an operator declares that somebody will move the pods of a PodDisruptionBudget.
 const AllowBlockedDrain = "muster.dev/allow-blocked-drain"
@@ -86,6 +89,10 @@ func checkDisruptionBudgets(in Input, r *Report) {
 	}
 	expectBlockedDrains(r, waiting, "until their pods are healthy")
 	expectBlockedDrains(r, delegated, "until their pods are moved")
+
+	if budgets := slices.Concat(waiting, delegated); len(budgets) > 0 {
+		r.addFinding(budgetBlocksToday, in.Spec.Name, "PodDisruptionBudgets allow no eviction today: %s", joinFirstFew(budgets, ", "))
+	}
 }
 
 // expectBlockedDrains notes in r that the PodDisruptionBudgets, if any, block drains; until is a clause "until ...".

@@ -20,6 +20,12 @@ type RunInspection struct {
 	NodeVolumes []NodeVolume
 	Webhooks    []Webhook
 
+	BarePods     []PodName
+	NodeSettings []NodeSetting
+	ZonalVolumes []ZonalVolume
+	// Protected are the instances that have termination protection.
+	Protected []Instance
+
 	EtcdControl []EtcdControl
 	// EtcdElsewhere names the etcd clusters whose backup store Muster cannot open.
 	EtcdElsewhere []string
@@ -45,7 +51,7 @@ func checkRunPreconditions(in Input, r *Report) {
 	for _, check := range []func(Input, *Report){
 		checkEtcdControl, checkEtcdVolumes, checkEtcdBackups, checkDisruptionBudgets, checkNodeVolumes, checkFreeSubnetAddresses, checkSuspendedProcesses,
 		checkGroupSettings, checkProbePods, checkClusterValidation, checkCordonedGroups, reportManuallyReplacedGroups, reportSkippedRunChecks,
-		checkWebhooks,
+		checkWebhooks, checkTerminationProtection, checkBarePods, checkNodeSettings, checkZonalVolumes,
 	} {
 		check(in, r)
 	}
@@ -172,11 +178,13 @@ func reportManuallyReplacedGroups(in Input, r *Report) {
 	}
 }
 
+// firstFew is how many items of a list a message names.
+const firstFew = 3
+
 // joinFirstFew joins the first items of a list, and counts the rest.
 func joinFirstFew(items []string, separator string) string {
-	const shown = 3
-	if len(items) <= shown {
+	if len(items) <= firstFew {
 		return strings.Join(items, separator)
 	}
-	return strings.Join(items[:shown], separator) + separator + "and " + humanize.Thousands(len(items)-shown) + " more"
+	return strings.Join(items[:firstFew], separator) + separator + "and " + humanize.Thousands(len(items)-firstFew) + " more"
 }

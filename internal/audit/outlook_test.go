@@ -46,7 +46,10 @@ func reached(to cluster.DNSMode) change {
 func TestFindingsAreResolvedByTheirDNSMode(t *testing.T) {
 	// reached replaces boot configurations, and so resolves what is wrong with them.
 	boots := []string{"MU322", "MU501", "MU502"}
-	beforeRun := []string{mirrorNeedsAssets, groupSetting, probePodsRefused, webhookDeadlocks, webhookIsARisk}
+	beforeRun := []string{
+		mirrorNeedsAssets, groupSetting, probePodsRefused, webhookDeadlocks, webhookIsARisk,
+		budgetBlocksToday, instanceProtected, podsAreLost, volumeInZone, nodeSettingMayBeLost,
+	}
 	seen := map[string]bool{}
 	for id, c := range findingCases(t) {
 		for start, from := range map[string]change{"gossip": gossiping, "as it is": func(*Input) {}} {

@@ -16,7 +16,12 @@ const (
 	brokenNodes
 	// partOfMigration findings are about what every migration does. The plan has them, and no list of warnings.
 	partOfMigration
+	// aboutPods findings say what a migration may do to the operator's pods.
+	aboutPods
 )
+
+// IsAboutPods reports whether the finding says what a migration may do to the operator's pods. Its observation is a whole sentence.
+func (f Finding) IsAboutPods() bool { return f.has(aboutPods) }
 
 // has reports whether the finding's rule has a trait.
 func (f Finding) has(t traits) bool {

@@ -23,6 +23,15 @@ var summaryLeads = map[string]string{
 	"MU751": "An update also changes",
 }
 
+// severityForPods is high for a loss or a stop that Muster foresees. As a finding it has less, since it must not fail an audit.
+func severityForPods(f audit.Finding) audit.Severity {
+	if f.ID == "MU728" || f.ID == "MU760" {
+		return audit.High
+	}
+
+	return f.Severity
+}
+
 // Summarize returns the summaries of some of a report's warnings.
 func Summarize(r audit.Report, warnings []audit.Finding) (all []Summary) {
 	for _, f := range groupSimilar(r.Cluster, warnings) {
@@ -30,6 +39,8 @@ func Summarize(r audit.Report, warnings []audit.Finding) (all []Summary) {
 		switch lead, cannotBeUndone := summaryLeads[f.ID]; {
 		case i >= 0: // findings are sorted by severity
 			all[i].Text += "; " + f.String()
+		case f.IsAboutPods():
+			all = append(all, Summary{f.ID, severityForPods(f.Finding), humanize.Capitalize(f.Observed)})
 		case cannotBeUndone:
 			all = append(all, Summary{f.ID, audit.High, lead + ": " + strings.Replace(f.String(), "an update would", "it would", 1)})
 		default:

@@ -180,6 +180,8 @@ func (m *migration) refuse(v verdict.Verdict) error {
 	for _, what := range v.Unread {
 		console.PrintAdvice(m.s.Out, m.s.Width(), "unknown", what)
 	}
+	ofPods := slices.DeleteFunc(v.Warnings(), func(f audit.Finding) bool { return !f.IsAboutPods() }) // to be fixed in the same go
+	findings.PrintWarnings(m.s.Out, m.s.Width(), v.Report, ofPods)
 	fmt.Fprintln(m.s.Out)
 	if f, ok := lists.Find(v.Blockers, audit.Finding.IsDrift); ok && slices.ContainsFunc(v.Blockers, audit.Finding.FixRunsAnUpdate) {
 		fmt.Fprintf(m.s.Out, "Fix %s first: another fix runs an update, which would make those changes.\n", f.ID)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/preview"
@@ -42,6 +43,8 @@ type Change struct {
 	OfMigration bool
 	// AddonEdit is set if the resource is an object in the cluster, which somebody has edited there.
 	AddonEdit *addondiff.Edit
+	// NodeSetting is set if the resource is something that nodes have, and that their replacements would lack.
+	NodeSetting *audit.NodeSetting
 }
 
 // String names the resource and what an update would do to it.
@@ -77,7 +80,7 @@ func (c Change) Checksum() string {
 
 // CanBeKept reports whether a lifecycle override can keep today's state. Other resources may depend on one that is missing, but none on a rule.
 func (c Change) CanBeKept() bool {
-	return c.AddonEdit == nil && kops.CanLeaveAlone(c.Resource.Type) && (c.Resource.Action == preview.Modify || c.Resource.Type == ruleTask)
+	return c.AddonEdit == nil && c.NodeSetting == nil && kops.CanLeaveAlone(c.Resource.Type) && (c.Resource.Action == preview.Modify || c.Resource.Type == ruleTask)
 }
 
 // IsAlsoMadeByTerraform reports whether Terraform would make the change, too. It has each rule, each size and each add-on, but

@@ -23,6 +23,9 @@ type Edit struct {
 // EditFor returns the edit of the spec that may keep an update from making a change of the preview p; false if Muster knows none. Only
 // kOps can tell whether it does.
 func (c Cluster) EditFor(change Change, p preview.Result) (_ Edit, ok bool) {
+	if change.NodeSetting != nil {
+		return editForNodes(*change.NodeSetting)
+	}
 	if change.OfMigration {
 		return c.withoutGroupsOfBalancer(), len(c.groupsOfBalancerIn(change)) > 0
 	}

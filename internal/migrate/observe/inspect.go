@@ -37,6 +37,7 @@ var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
 	(*Cluster).inspectEtcdControl,
 	(*Cluster).inspectEtcdVolumes,
 	(*Cluster).inspectSubnets,
+	(*Cluster).inspectTerminationProtection,
 	(*Cluster).noteUnreadableWorkloads,
 }
 

@@ -61,6 +61,9 @@ func driftOf(c drift.Change) audit.Drift {
 	if c.OfMigration {
 		d.Text = "the migration would " + c.Text
 	}
+	if c.NodeSetting != nil {
+		d.Text = c.NodeSetting.String()
+	}
 	return d
 }
 
@@ -194,6 +197,8 @@ func (r *review) describeFix(b *remedy.Blocker) string {
 		return "put today's state into the spec: " + b.Fix.Edit.Command(r.in.Shell()).String()
 	case b.Fix != nil:
 		sentences = []string{"have every update leave such resources alone with --lifecycle-overrides " + kops.MergeOverrides(r.Overrides, kops.LeaveAlone(b.Fix.LeaveAlone))}
+	case b.NodeSetting != nil && b.NodeSetting.Obstacle != "":
+		return b.NodeSetting.Obstacle + ". " + consequenceOf(b.Change)
 	case b.DropsDigests():
 		return "run Muster on a machine that reaches the images' registries, with kOps's feature flag ImageDigest on, so that kOps can look up their digests"
 	case b.ThreatensData() && b.Resource.Action == preview.Create:
@@ -209,7 +214,7 @@ func (r *review) describeFix(b *remedy.Blocker) string {
 	// An instance group also counts as edited if its resources were changed by hand.
 	edits, _ := r.in.UnappliedChanges() // the audit reports an incomplete list
 	mayAskForIt := func(e unapplied.Change) bool { return e.Group == "" || b.Resource.Name == "nodeupconfig-"+e.Group }
-	if b.Fix == nil && !b.OfMigration && b.AddonEdit == nil && slices.ContainsFunc(edits, mayAskForIt) {
+	if b.Fix == nil && !b.OfMigration && b.AddonEdit == nil && b.NodeSetting == nil && slices.ContainsFunc(edits, mayAskForIt) {
 		sentences = append(sentences, "If an edit of the spec asks for the change, you can revert that edit")
 	}
 	if b.Fix == nil {
@@ -236,6 +241,10 @@ func consequenceOf(c drift.Change) string {
 	switch {
 	case c.IsImpossible():
 		return "The cloud would refuse the change, so the update would fail"
+	case c.NodeSetting != nil && c.NodeSetting.Kind == audit.NodeTaint:
+		return "If you accept the change, other pods can run on the new nodes"
+	case c.NodeSetting != nil:
+		return "If you accept the change, these pods do not start on the new nodes"
 	case c.OfMigration:
 		return "If you accept the change, the migration makes it"
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/drift"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/remedy"
 	"github.com/muster-dev/muster/internal/shell"
@@ -50,6 +51,9 @@ func (v Verdict) Questions() (all []Question) {
 		if b, ok := lists.Find(v.blockers, func(b *remedy.Blocker) bool { return b.Checksum() == f.Values }); ok {
 			q.fix, q.Remarks, q.CanChange = b.Fix, describeFailures(b), !b.IsImpossible()
 			q.Save = b.SaveCommand(v.Input.Shell())
+			if b.NodeSetting != nil {
+				q.Remarks = append(q.Remarks, describeLoss(b.Change)...)
+			}
 		}
 		switch i := slices.IndexFunc(all, q.hasSameAnswers); {
 		case !f.IsChoice, !q.CanKeep() && !q.CanChange:
@@ -66,6 +70,15 @@ func (v Verdict) Questions() (all []Question) {
 		all = append(all, q)
 	}
 	return all
+}
+
+// describeLoss returns the remarks about a setting of nodes.
+func describeLoss(c drift.Change) (sentences []string) {
+	if c.NodeSetting.Obstacle != "" {
+		sentences = append(sentences, "To avoid that, stop, and "+c.NodeSetting.Obstacle)
+	}
+
+	return append(sentences, consequenceOf(c))
 }
 
 // Keep returns what keeps today's state for some of the verdict's questions: a draft of the state store with their edits, and their

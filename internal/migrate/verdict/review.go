@@ -126,6 +126,10 @@ func (r *review) cluster() drift.Cluster {
 
 // changes returns those that the operator has to know of, each with its cause.
 func (r *review) changes(p previews) []drift.Change {
+	return append(r.changesOfUpdates(p), drift.OfNodeSettings(r.in.LostNodeSettings())...)
+}
+
+func (r *review) changesOfUpdates(p previews) []drift.Change {
 	c := r.cluster()
 	unexpected := c.Unexpected(p.migration)
 	switch {

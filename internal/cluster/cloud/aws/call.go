@@ -49,7 +49,7 @@ var permissions = map[action]string{
 	describeGroups:            "list Auto Scaling groups and their instances",
 	describeWarmPool:          "list the instances in warm pools",
 	describeImages:            "check that an AMI still exists, and read its operating system",
-	describeInstanceAttribute: "read the user data of instances whose launch template version is deleted, as Karpenter's are",
+	describeInstanceAttribute: "read termination protection, and the user data of instances whose launch template version is deleted, as Karpenter's are",
 	describeInstances:         "list instances, including detached ones and gossip seeds",
 	describeTemplateVersions:  "read the user data of launch templates",
 	describeInterfaces:        "read the IP addresses of the NLB",

@@ -13,6 +13,9 @@ type podSummary struct {
 	Spec     struct {
 		NodeName, PriorityClassName string
 		HostNetwork                 bool
+		NodeSelector                map[string]string
+		Affinity                    struct{ NodeAffinity *corev1.NodeAffinity }
+		Tolerations                 []corev1.Toleration
 		Volumes                     []struct {
 			Name                  string
 			PersistentVolumeClaim *corev1.PersistentVolumeClaimVolumeSource
@@ -36,6 +39,25 @@ func (s podSummary) isStatic() bool {
 	_, isMirror := s.Metadata.Annotations[corev1.MirrorPodAnnotationKey]
 
 	return isMirror
+}
+
+// isBare reports whether nothing would create the pod again. The kubelet ends the name of a static pod with that of its node, and Muster
+// creates its probes where it needs them.
+func (s podSummary) isBare() bool {
+	name := s.Metadata.Name
+	isOfSystem := s.Metadata.Namespace == metav1.NamespaceSystem && (strings.HasPrefix(name, "muster-") || strings.HasSuffix(name, "-"+s.Spec.NodeName))
+
+	return metav1.GetControllerOfNoCopy(&s.Metadata) == nil && !s.isOver() && !s.isStatic() && !isOfSystem
+}
+
+// controllerKey is the same for pods that were created from one template. A pod without a controller has none.
+func (s podSummary) controllerKey() string {
+	owner := metav1.GetControllerOfNoCopy(&s.Metadata)
+	if owner == nil {
+		return ""
+	}
+
+	return s.Metadata.Namespace + "/" + owner.Kind + "/" + owner.Name
 }
 
 // workload returns the kind and the name of the pod's controller, or its own. The ReplicaSet of a Deployment has the Deployment's name

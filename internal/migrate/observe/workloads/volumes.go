@@ -7,10 +7,11 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
-// volumeIndex finds the PersistentVolumes whose data is on the cluster's nodes.
+// volumeIndex finds the PersistentVolumes whose data is on the cluster's nodes, or in a zone that new nodes may not be in.
 type volumeIndex struct {
 	// groups has the instance group of each Node, and hosts the Node's name under that name and under its hostname.
 	groups map[string]cluster.Group
@@ -19,10 +20,13 @@ type volumeIndex struct {
 	users     map[string][]string
 	ephemeral map[string]bool
 	found     []audit.NodeVolume
+	// multiZone is the result of [groupsThatChooseZones].
+	multiZone map[string]cloud.Group
+	zonal     []audit.ZonalVolume
 }
 
-func newVolumeIndex(nodes nodesByInstance, groups map[string]cluster.Group) *volumeIndex {
-	x := &volumeIndex{groups: groups, hosts: map[string]string{}, users: map[string][]string{}, ephemeral: map[string]bool{}}
+func newVolumeIndex(nodes nodesByInstance, groups map[string]cluster.Group, o *cloud.Observation) *volumeIndex {
+	x := &volumeIndex{groups: groups, hosts: map[string]string{}, users: map[string][]string{}, ephemeral: map[string]bool{}, multiZone: groupsThatChooseZones(o)}
 	for name := range groups {
 		for _, n := range nodes[name] {
 			x.hosts[n.Name] = n.Name
@@ -64,6 +68,8 @@ func (x *volumeIndex) add(pv corev1.PersistentVolume) {
 	}
 	if len(v.Nodes) > 0 && !x.ephemeral[v.Claim] {
 		x.found = append(x.found, v)
+	} else {
+		x.addZonal(pv, v.Claim)
 	}
 }
 

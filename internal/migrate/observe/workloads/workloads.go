@@ -55,7 +55,7 @@ func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) err
 	if err != nil {
 		return err
 	}
-	budgets, volumes := budgetIndex{}, newVolumeIndex(nodes, groups)
+	budgets, volumes := budgetIndex{}, newVolumeIndex(nodes, groups, c.Cloud)
 	if err := eachObject(ctx, api, "/apis/policy/v1/poddisruptionbudgets", budgets.add); err != nil {
 		c.AddInspectionGap("PodDisruptionBudgets", humanize.Line(err.Error()))
 	}
@@ -64,11 +64,17 @@ func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) err
 		c.AddInspectionGap(audit.GapWebhooks, humanize.Line(err.Error()))
 	}
 
+	settings := newSettingIndex(nodes, groups, c.Features)
+	var bare []audit.PodName
 	err = eachObject(ctx, api, "/api/v1/pods", func(summary podSummary) {
 		volumes.recordPod(summary)
 		p := summary.toPod()
 		g, onInstance := groups[p.Spec.NodeName]
 		hooks.recordPod(summary, g.Role, budgets)
+		settings.recordPod(summary)
+		if onInstance && summary.isBare() {
+			bare = append(bare, audit.PodName{Namespace: p.Namespace, Name: p.Name})
+		}
 		if f, fails := podFailure(p, onInstance); fails {
 			status.Failures = append(status.Failures, f)
 		}
@@ -93,6 +99,7 @@ func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) err
 		c.AddInspectionGap("PersistentVolumes", humanize.Line(err.Error()))
 	}
 	c.Inspection.Run.Health, c.Inspection.Run.Budgets, c.Inspection.Run.NodeVolumes = status, budgets.blockingBudgets(), volumes.found
+	c.Inspection.Run.BarePods, c.Inspection.Run.NodeSettings, c.Inspection.Run.ZonalVolumes = bare, settings.settings(), volumes.zonal
 	return nil
 }
 
@@ -127,7 +134,7 @@ func validateNodes(c *observe.Cluster, nodes nodesByInstance, status *audit.Heal
 type nodesByInstance map[string][]*corev1.Node
 
 func (x nodesByInstance) add(summary nodeSummary) {
-	meta := metav1.ObjectMeta{Name: summary.Metadata.Name, Labels: summary.Metadata.Labels}
+	meta := metav1.ObjectMeta{Name: summary.Metadata.Name, Labels: summary.Metadata.Labels, ManagedFields: summary.Metadata.ManagedFields}
 	n := &corev1.Node{ObjectMeta: meta, Spec: summary.Spec, Status: corev1.NodeStatus{Conditions: summary.Status.Conditions}}
 	for _, key := range []string{n.Name, path.Base(n.Spec.ProviderID)} {
 		x[key] = append(x[key], n)
@@ -175,8 +182,9 @@ func (x nodesByInstance) validate(g cloud.Group, status *audit.Health) (names []
 // nodeSummary has only the fields that are needed, which makes a large cluster much cheaper to decode.
 type nodeSummary struct {
 	Metadata struct {
-		Name   string
-		Labels map[string]string
+		Name          string
+		Labels        map[string]string
+		ManagedFields []metav1.ManagedFieldsEntry
 	}
 	Spec   corev1.NodeSpec
 	Status struct{ Conditions []corev1.NodeCondition }

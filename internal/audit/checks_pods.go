@@ -1,0 +1,80 @@
+package audit
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
+)
+
+const (
+	podsAreLost  = "MU760"
+	volumeInZone = "MU761"
+)
+
+// PodName names a pod.
+type PodName struct{ Namespace, Name string }
+
+func (p PodName) String() string { return p.Namespace + "/" + p.Name }
+
+// checkBarePods names the pods that no controller creates again. They do not block: most are forgotten shells and tests.
+func checkBarePods(in Input, r *Report) {
+	pods := in.Inspection.Run.BarePods
+	if len(pods) == 0 {
+		return
+	}
+
+	names := joinFirstFew(lists.Map(pods, PodName.String), ", ")
+	f := r.addFinding(podsAreLost, in.Spec.Name, "pods without a controller are deleted for good: %s", names)
+	f.Next = "give them a controller, or save them first: " + savePods(in.Shell(), pods).String()
+}
+
+// savePods returns a command that writes some pods to files. If they are too many to name, it writes all pods.
+func savePods(t shell.Target, pods []PodName) shell.Line {
+	const mostNamed = 10
+
+	byNamespace := map[string][]string{}
+	for _, p := range pods {
+		byNamespace[p.Namespace] = append(byNamespace[p.Namespace], "pod/"+p.Name)
+	}
+	if len(pods) > mostNamed || len(byNamespace) > firstFew {
+		return t.Kubectl("get pods --all-namespaces --output yaml > pods.yaml")
+	}
+
+	var commands []shell.Line
+	for _, namespace := range slices.Sorted(maps.Keys(byNamespace)) {
+		commands = append(commands, t.Kubectl("-n %s get %s --output yaml > %s", namespace, byNamespace[namespace], "pods-"+namespace+".yaml"))
+	}
+
+	return shell.Chain(commands...)
+}
+
+// A ZonalVolume is a PersistentVolume that is used on a node whose instance group also launches nodes in zones that the volume cannot be
+// attached in.
+type ZonalVolume struct {
+	Claim, Zone, Group string
+	// HasFewNodes is true if the group has fewer nodes than zones, so that even a balanced group may leave the volume's zone.
+	HasFewNodes bool
+}
+
+func checkZonalVolumes(in Input, r *Report) {
+	var likely, unlikely, groups []string
+	for _, v := range in.Inspection.Run.ZonalVolumes {
+		groups = lists.Union(groups, []string{v.Group})
+		if v.HasFewNodes {
+			likely = append(likely, v.Claim+" ("+v.Zone+")")
+		} else {
+			unlikely = append(unlikely, v.Claim+" ("+v.Zone+")")
+		}
+	}
+	if len(groups) == 0 {
+		return
+	}
+
+	f := r.addFinding(volumeInZone, in.Spec.Name, "the volumes of %s are tied to a zone, and %s may launch their nodes' replacements in another",
+		joinFirstFew(append(likely, unlikely...), ", "), joinFirstFew(groups, ", "))
+	if len(likely) == 0 {
+		f.Severity = Low
+	}
+}

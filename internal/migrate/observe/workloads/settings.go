@@ -1,0 +1,207 @@
+package workloads
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// settingIndex finds the labels, taints and names of nodes that pods rely on, and that new nodes would lack.
+type settingIndex struct {
+	nodes  map[string]*nodeSettings
+	groups map[string][]*nodeSettings
+	// fitsElsewhere remembers for a pod's controller whether any new node would take its pods.
+	fitsElsewhere map[string]bool
+	// pods are the tolerations of the pods that a drain evicts, by instance group and controller.
+	pods map[string]map[string][]corev1.Toleration
+	// users are the workloads that rely on each setting.
+	users map[settingID]map[string]bool
+}
+
+type settingID struct{ kind, group, key, value, effect string }
+
+func newSettingIndex(nodes nodesByInstance, groups map[string]cluster.Group, m audit.Manifest) *settingIndex {
+	x := &settingIndex{
+		nodes: map[string]*nodeSettings{}, groups: map[string][]*nodeSettings{}, fitsElsewhere: map[string]bool{},
+		pods: map[string]map[string][]corev1.Toleration{}, users: map[settingID]map[string]bool{},
+	}
+
+	specs := map[string]groupSpec{}
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		g := groups[name]
+		if _, known := specs[g.Name]; !known {
+			specs[g.Name] = groupSpec{Group: g, labels: m.NodeLabels(g.Name), taints: m.Taints(g.Name)}
+			x.pods[g.Name] = map[string][]corev1.Toleration{}
+		}
+
+		n := newNodeSettings(nodes[name][0], specs[g.Name])
+		x.nodes[name] = n
+		x.groups[g.Name] = append(x.groups[g.Name], n)
+	}
+
+	return x
+}
+
+// recordPod records what a pod relies on. Nothing creates a pod without a controller again, wherever it could run.
+func (x *settingIndex) recordPod(p podSummary) {
+	n := x.nodes[p.Spec.NodeName]
+	kind, name := p.workload()
+	if n == nil || p.isOver() || p.isStatic() || kind == "Pod" {
+		return
+	}
+
+	workload := kind + " " + p.Metadata.Namespace + "/" + name
+	use := func(id settingID) {
+		id.group = n.group.Name
+		if x.users[id] == nil {
+			x.users[id] = map[string]bool{}
+		}
+		x.users[id][workload] = true
+	}
+
+	for _, key := range x.neededLabels(p, n) {
+		use(settingID{kind: audit.NodeLabel, key: key, value: n.Labels[key]})
+	}
+	if kind == "DaemonSet" {
+		return
+	}
+
+	// Other controllers, such as those of storage systems, choose a node for each new pod.
+	hasTemplate := slices.Contains([]string{"Deployment", "ReplicaSet", "StatefulSet", "ReplicationController"}, kind)
+	if hasTemplate && isPinned(p, n) {
+		use(settingID{kind: audit.NodeName})
+	}
+
+	x.pods[n.group.Name][p.controllerKey()] = p.Spec.Tolerations
+	for _, taint := range n.addedTaints {
+		if toleratesByKey(p.Spec.Tolerations, taint) {
+			use(settingID{kind: audit.NodeTaint, key: taint.Key, value: taint.Value, effect: string(taint.Effect)})
+		}
+	}
+}
+
+// neededLabels returns the keys of the labels without which a pod could not run on any new node. A DaemonSet has no other node to go to.
+func (x *settingIndex) neededLabels(p podSummary, n *nodeSettings) (keys []string) {
+	for _, key := range p.selectedKeys() {
+		if _, isAdded := n.addedLabels[key]; isAdded {
+			keys = append(keys, key)
+		}
+	}
+	if len(keys) == 0 || !p.selects(n.Name, n.Labels) || p.selects(n.Name, n.nextLabels) {
+		return nil
+	}
+
+	if kind, _ := p.workload(); kind != "DaemonSet" && x.fitsAnyNewNode(p) {
+		return nil
+	}
+
+	return keys
+}
+
+func (x *settingIndex) fitsAnyNewNode(p podSummary) bool {
+	fits, known := x.fitsElsewhere[p.controllerKey()]
+	if known {
+		return fits
+	}
+
+	for _, n := range x.nodes {
+		if p.selects("", n.nextLabels) && toleratesAll(p.Spec.Tolerations, n.nextTaints) {
+			fits = true
+			break
+		}
+	}
+	x.fitsElsewhere[p.controllerKey()] = fits
+
+	return fits
+}
+
+// isPinned reports whether a pod selects its node, and would not select the same node under another name.
+func isPinned(p podSummary, n *nodeSettings) bool {
+	if p.hasNodeNameOfTemplate() {
+		return true
+	}
+	if p.Spec.Affinity.NodeAffinity == nil && p.Spec.NodeSelector[corev1.LabelHostname] == "" {
+		return false
+	}
+
+	return p.selects(n.Name, n.Labels) && !p.selects("", n.renamedLabels)
+}
+
+// settings returns what the recorded pods rely on, sorted.
+func (x *settingIndex) settings() (all []audit.NodeSetting) {
+	for id, users := range x.users {
+		nodes := x.groups[id.group]
+		s := audit.NodeSetting{
+			Kind: id.kind, Group: id.group, Key: id.key, Value: id.value, Effect: id.effect,
+			GroupSize: len(nodes), Workloads: slices.Sorted(maps.Keys(users)),
+		}
+
+		isByHand := false
+		for _, n := range nodes {
+			writer, has := n.writerOf(id)
+			if has {
+				s.Nodes++
+				s.Writer = writer
+				isByHand = isByHand || writer == ""
+			}
+		}
+		if isByHand {
+			s.Writer = ""
+		}
+
+		s.Obstacle = x.obstacleTo(s, nodes[0].group)
+		all = append(all, s)
+	}
+
+	slices.SortFunc(all, func(a, b audit.NodeSetting) int { return strings.Compare(a.Kind+a.Name(), b.Kind+b.Name()) })
+
+	return all
+}
+
+// obstacleTo says what to do if the spec of a group cannot keep a setting; empty if it can.
+func (x *settingIndex) obstacleTo(s audit.NodeSetting, g groupSpec) string {
+	const split = "give these nodes an instance group of their own, since "
+
+	switch {
+	case s.Kind == audit.NodeName:
+		return "have these pods select a label of the instance group instead, such as kops.k8s.io/instancegroup=" + s.Group
+	case g.Karpenter:
+		return "put it into the template of Karpenter's NodePool"
+	case x.hasOtherValue(s, g):
+		return split + "other nodes of " + s.Group + " need another value of " + s.Key
+	case s.Kind == audit.NodeTaint && s.Nodes < s.GroupSize && !x.isToleratedByGroup(s):
+		return split + "other pods on " + s.Group + " do not tolerate the taint"
+	}
+
+	return ""
+}
+
+func (x *settingIndex) hasOtherValue(s audit.NodeSetting, g groupSpec) bool {
+	if _, isInSpec := g.labels[s.Key]; isInSpec && s.Kind == audit.NodeLabel {
+		return true
+	}
+
+	for id := range x.users {
+		if id.kind == s.Kind && id.group == s.Group && id.key == s.Key && id.value != s.Value {
+			return true
+		}
+	}
+
+	return false
+}
+
+func (x *settingIndex) isToleratedByGroup(s audit.NodeSetting) bool {
+	taint := corev1.Taint{Key: s.Key, Value: s.Value, Effect: corev1.TaintEffect(s.Effect)}
+	for _, tolerations := range x.pods[s.Group] {
+		if !toleratesAll(tolerations, []corev1.Taint{taint}) {
+			return false
+		}
+	}
+
+	return true
+}
