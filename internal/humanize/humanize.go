@@ -29,6 +29,15 @@ func Clip(s string, limit int) string {
 	return strings.ToValidUTF8(s[:limit], "") + "..."
 }
 
+// FirstFew joins the first three items of a list, and counts the rest.
+func FirstFew(items []string, separator string) string {
+	const shown = 3
+	if len(items) <= shown {
+		return strings.Join(items, separator)
+	}
+	return strings.Join(items[:shown], separator) + separator + "and " + Thousands(len(items)-shown) + " more"
+}
+
 // Distance returns the number of insertions, deletions, substitutions and swaps of neighbours between two words: the
 // optimal string alignment distance.
 func Distance(a, b string) int {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/question"
@@ -45,10 +44,7 @@ func (m *migration) askAboutWorkloads(ctx context.Context, stopped reconcile.Res
 }
 
 func (m *migration) printWorkloadQuestion(w io.Writer, stopped reconcile.Result, cfg reconcile.Config) {
-	fmt.Fprintln(w)
-	for line := range strings.SplitSeq(humanize.Capitalize(describeCause(w, stopped, cfg)), "\n") {
-		fmt.Fprintln(w, strings.Join(console.FillParagraph(line, m.s.Width()), "\n"))
-	}
+	fmt.Fprintf(w, "\n%s\n", humanize.Capitalize(describeCause(w, stopped, cfg)))
 	if stopped.Stop.Urgent {
 		fmt.Fprintf(w, "\nTHIS IS URGENT: %s.\n", stopped.Stop.Cluster)
 	}
@@ -71,6 +67,6 @@ func (m *migration) printWorkloadQuestion(w io.Writer, stopped reconcile.Result,
 func printWorkloads(w io.Writer, workloads runstate.Workloads) {
 	const most = 5
 	for _, line := range workloads.Lines(most) {
-		fmt.Fprintln(w, strings.Join(console.FillParagraph(line, console.PageWidth), "\n  "))
+		fmt.Fprintln(w, line)
 	}
 }

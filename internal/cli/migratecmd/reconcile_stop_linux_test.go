@@ -50,6 +50,19 @@ func (r *terminalRun) loseAPI(due time.Duration) {
 	r.write(journal.Entry{Kind: journal.Note, Result: runstate.ResultAPIDown}, journal.OutageDetail{Successors: []journal.Successor{successor}})
 }
 
+// stopIn makes the action a roll that finds the cluster in a state, and fails.
+func (r *terminalRun) stopIn(state runstate.ClusterState, err error) {
+	r.roll(func(s reconcile.Supervisor) error {
+		r.must(reconcile.RecordState(s.Recording(r.t.Context()), state, true))
+		return err
+	})
+}
+
+var withoutItsNode = &roll.AbsenceError{
+	Why:      "a workload cannot run without its old node",
+	Absences: []roll.Absence{{Failure: roll.Failure{Subject: "StatefulSet shop/db"}, IgnorePods: []string{"shop/db-[0-9]*"}}},
+}
+
 const (
 	calm     = "This is not urgent: no node depends on the muster process.\n"
 	halfDone = "THIS IS URGENT: the update may be incomplete, so new nodes may be unable to\n  join.\n"
@@ -110,11 +123,30 @@ var stops = map[string]struct {
 		},
 		anyHeadline, calm + "Undo that change and continue, or abort the run and make a new plan.\n", goOn + "\n  abort        muster reconcile abort atlas.k8s.local --yes",
 	},
-	"a worker that does not join": {
+	"a blocked drain": {
 		plan.StepRollWorkers, func(r *terminalRun) {
-			r.roll(func(reconcile.Supervisor) error { return errors.New("i-0b2 has not registered") })
+			r.roll(func(reconcile.Supervisor) error { return errors.New("drain node i-0a1: timed out") })
 		},
-		"muster: stopped in step 3 (roll-workers): i-0b2 has not registered", calm + "Fix the cause, and continue.\n" + anyLines + "Muster has returned i-0a1 to service.\n", goOn,
+		"muster: stopped in step 3 (roll-workers): drain node i-0a1: timed out", calm + "Fix the cause, and continue.\n" + anyLines + "Muster has returned i-0a1 to service.\n", goOn,
+	},
+	"a worker that does not join": {
+		plan.StepRollWorkers, func(r *terminalRun) { r.stopIn(runstate.WorkersCannotJoin, errors.New("i-0b2 has not registered")) },
+		"muster: stopped in step 3 (roll-workers): i-0b2 has not registered",
+		"THIS IS URGENT: a new worker has not become a working node, and every worker\n  that is launched from now on is like it.\n" +
+			"Pause the autoscaler, so that it removes no working node. Then fix the cause,\n  and continue or roll back now.\n", goOn,
+	},
+	"a workload that was put back": {
+		plan.StepRollWorkers, func(r *terminalRun) {
+			r.config.Flags = []journal.Flag{{Name: runstate.IgnorePodFlag, Values: []string{"a/b"}}}
+			r.roll(func(reconcile.Supervisor) error { return withoutItsNode })
+		},
+		anyHeadline, calm + "Fix the workload and continue, or go on without it.\n",
+		resume + "\n  without it   muster migrate {{(.|\n)*}}--ignore-pod a/b{{(.|\n)*}}--ignore-pod 'shop/db-[0-9]*'\n  roll back    muster rollback atlas.k8s.local",
+	},
+	"a workload that stays down": {
+		plan.StepRollWorkers, func(r *terminalRun) { r.stopIn(runstate.WorkloadDown, withoutItsNode) },
+		anyHeadline, "THIS IS URGENT: a workload has not got back the pods that Muster has evicted.\nFix the workload now. Then continue, or go on without it.\n",
+		"  roll back    muster rollback atlas.k8s.local",
 	},
 	"a denial before a control-plane node is terminated": {
 		plan.StepRollControlPlane, func(r *terminalRun) { r.roll(func(reconcile.Supervisor) error { return store.ErrDenied }) },

@@ -38,6 +38,8 @@ func (c *Comparison) Summary() string {
 		return "the cluster had no workloads before the run"
 	case c.Total == 1 && c.AsBefore == 1:
 		return "the only workload has its pods, as before the run"
+	case c.Total == 2 && c.AsBefore == 2:
+		return "both workloads have their pods, as before the run"
 	case c.AsBefore == c.Total:
 		return fmt.Sprintf("all %s workloads have their pods, as before the run", humanize.Thousands(c.Total))
 	case c.AsBefore == 1:

@@ -29,6 +29,8 @@ type Supervisor interface {
 	Recording(context.Context) context.Context
 	// IsTerminating reports whether the termination of an instance has begun, and has not failed.
 	IsTerminating(id string) bool
+	// Note is Log for a line that the operator sees also without -v.
+	Note(line string)
 	// GiveUp records that the run goes on without a workload, and why.
 	GiveUp(workload, why string) error
 }

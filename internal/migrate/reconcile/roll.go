@@ -56,6 +56,8 @@ type supervisor struct {
 	checked bool
 	// cleanup is nil until the nodes were returned to service.
 	cleanup *journal.Cleanup
+	// givenUp has the workloads that the run goes on without. It is nil until it is needed.
+	givenUp map[string]bool
 }
 
 // newRoller creates the rolling update for an action, resumed from the journal, and the supervisor that journals it.
@@ -104,8 +106,8 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 		if stopped.Ended == "" {
 			stopped = stopf(causeOf(err), "%v", err)
 		}
-		if err := sup.recordCause(err, &stopped); err != nil {
-			d.Progress.Note("the state of the cluster was not recorded: " + err.Error()) // the cleanup comes first
+		if absent, ok := errors.AsType[*roll.AbsenceError](err); ok {
+			stopped.Stop.Cause, stopped.Stop.Workloads = runstate.CauseWorkload, missingWorkloads(absent.Absences)
 		}
 		if e.Result, out.Error = runstate.EndedStopped, stopped.Why; ctx.Err() != nil {
 			e.Result, out.Error = runstate.EndedInterrupted, "interrupted"
@@ -130,17 +132,6 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 	return err
 }
 
-// recordCause adds to a stop what the error of its roll says about workers and workloads.
-func (s *supervisor) recordCause(err error, stopped *stop) error {
-	if absent, ok := errors.AsType[*roll.AbsenceError](err); ok {
-		stopped.Stop.Cause, stopped.Stop.Workloads = runstate.CauseWorkload, missingWorkloads(absent.Absences)
-	}
-	if _, ok := errors.AsType[*roll.JoinError](err); ok {
-		return s.d.recorder(s.step, s.action).record(runstate.WorkersCannotJoin, true)
-	}
-	return nil
-}
-
 func (s *supervisor) replacementActionFor(r roll.Replacement) Action {
 	if a, ok := s.replacements[r.ID]; ok {
 		return a
@@ -162,6 +153,8 @@ func (s *supervisor) Recording(ctx context.Context) context.Context {
 }
 
 func (s *supervisor) Log(line string) { s.output.log(line) }
+
+func (s *supervisor) Note(line string) { s.d.Progress.Note(line) }
 
 func (s *supervisor) Awaiting(w roll.Wait) { s.d.timekeeper.Awaiting(w) }
 

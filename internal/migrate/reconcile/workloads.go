@@ -64,8 +64,19 @@ func (d *driver) compareWorkloads(ctx context.Context, step string) error {
 	return d.appendEntry(journal.Entry{Kind: journal.Note, Step: step, Result: runstate.ResultWorkloads}, c)
 }
 
-// GiveUp journals and reports that the run goes on without a workload.
+// GiveUp journals and reports that the run goes on without a workload, unless it has done so before.
 func (s *supervisor) GiveUp(workload, why string) error {
+	if s.givenUp == nil {
+		s.givenUp = map[string]bool{}
+		for _, w := range runstate.WorkloadsOf(s.d.journal.Entries()).GivenUp {
+			s.givenUp[w.Name] = true
+		}
+	}
+	if s.givenUp[workload] {
+		return nil
+	}
+
+	s.givenUp[workload] = true
 	s.d.Progress.Note("going on without " + workload + ": " + why)
 	e := journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Result: runstate.ResultGivenUp}
 	return s.d.appendEntry(e, journal.Workload{Name: workload, Reason: why})

@@ -44,10 +44,11 @@ func (a Absence) Keeps(replacedLater bool) bool {
 // AbsenceError reports that a roll has stopped because evicted pods do not come back.
 type AbsenceError struct {
 	Absences []Absence
-	why      string
+	// Why names the first of them, with their reasons.
+	Why string
 }
 
-func (e *AbsenceError) Error() string { return e.why }
+func (e *AbsenceError) Error() string { return e.Why }
 
 // isKeptForPods reports whether an instance must not be terminated, because pods that it had do not run elsewhere yet.
 func (v *view) isKeptForPods(i *instanceView) bool {
@@ -118,10 +119,10 @@ func (v *view) absenceError() *AbsenceError {
 		return nil
 	}
 
-	e.why = "a workload cannot run without its old node: "
+	e.Why = "a workload cannot run without its old node: "
 	if allOverdue {
-		e.why = "a workload has not got its pods back within --drain-timeout: "
+		e.Why = "a workload has not got its pods back within --drain-timeout: "
 	}
-	e.why += v.describeFailures(failures)
+	e.Why += v.describeFailures(failures)
 	return e
 }

@@ -2,7 +2,6 @@ package roll
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
 )
@@ -69,18 +68,10 @@ func (a action) String() string {
 		}
 		return "draining node " + a.instance.Node.Name
 	case taint:
-		return fmt.Sprintf("tainting the outdated nodes of %s: %s", a.group, joinFirstFew(a.nodes, ", "))
+		return fmt.Sprintf("tainting the outdated nodes of %s: %s", a.group, humanize.FirstFew(a.nodes, ", "))
 	case withholdTraffic:
 		return "keeping " + id + " out of the load balancer until its API server is ready"
 	default:
 		return "registering " + id + " with the load balancer"
 	}
-}
-
-func joinFirstFew(items []string, separator string) string {
-	const most = 3
-	if len(items) > most {
-		return fmt.Sprintf("%s%sand %s more", strings.Join(items[:most], separator), separator, humanize.Thousands(len(items)-most))
-	}
-	return strings.Join(items, separator)
 }

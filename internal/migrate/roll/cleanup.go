@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // cleanup lists the changes that return one group's nodes to service.
@@ -126,7 +128,7 @@ func (r *Roll) returnToService(ctx context.Context, v *view) (note string, err e
 		errs = append(errs, r.setTaints(ctx, c.untaint, false))
 	}
 	if r.detached = detached; len(detached) > 0 {
-		note = fmt.Sprintf("old instances that keep running, because their replacements have registered: %s; a resumed run finishes replacing them", joinFirstFew(detached, ", "))
+		note = fmt.Sprintf("old instances that keep running, because their replacements have registered: %s; a resumed run finishes replacing them", humanize.FirstFew(detached, ", "))
 	}
 	return note, errors.Join(errs...)
 }

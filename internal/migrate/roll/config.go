@@ -19,6 +19,9 @@ type Config struct {
 	Handover Handover
 	// BeforeTermination is called right before an instance is terminated, which its error prevents. It may be nil.
 	BeforeTermination func(context.Context) error
+	// RecordJoining is told whether new workers become working nodes, at each observation that shows it. Its error stops the roll. It may
+	// be nil.
+	RecordJoining func(ctx context.Context, can bool) error
 	// Interval is the time from one observation to the next while nothing happens.
 	Interval time.Duration
 	// PostDrainDelay is the pause between a drain and the termination, in which the network catches up with the evictions.

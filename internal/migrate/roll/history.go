@@ -31,6 +31,7 @@ type instanceHistory struct {
 	own          bool
 	registered   bool // it has had a Node
 	wasAvailable bool
+	wasUnhealthy bool
 	healthySince time.Time
 	failingSince time.Time
 
@@ -121,7 +122,7 @@ func (r *instanceHistory) updateHealthTimes(i Instance, now time.Time, o Options
 	case i.Warm:
 		r.fresh = true // it boots when it leaves the pool
 	case !i.isHealthy():
-		r.healthySince = time.Time{}
+		r.healthySince, r.wasUnhealthy = time.Time{}, true
 	case r.healthySince.IsZero():
 		r.healthySince = now
 	}

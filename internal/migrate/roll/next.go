@@ -63,7 +63,7 @@ func decideNext(v *view) decision {
 	case mayEnd && v.Pause && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.rolled && g.unfinishedReplacementCount() > 0 }):
 		return decision{paused: true}
 	case stalled && len(pending) == 0:
-		return v.stopAtNodes(fmt.Sprintf("no replacement has advanced for %s; a new node may be alternating between Ready and NotReady", humanize.Duration(v.JoinTimeout)))
+		return decision{stop: fmt.Errorf("no replacement has advanced for %s; a new node may be alternating between Ready and NotReady", humanize.Duration(v.JoinTimeout))}
 	case stalled:
 		return v.timedOut(pending)
 	}
@@ -71,21 +71,8 @@ func decideNext(v *view) decision {
 }
 
 func (v *view) timedOut(failures []Failure) decision {
-	return v.stopAtNodes(fmt.Sprintf("the cluster did not pass validation within %s: %s", humanize.Duration(v.JoinTimeout), v.describeFailures(failures)))
+	return decision{stop: fmt.Errorf("the cluster did not pass validation within %s: %s", humanize.Duration(v.JoinTimeout), v.describeFailures(failures))}
 }
-
-// stopAtNodes returns the decision to stop because time has run out, with a [*JoinError] if a new worker has never worked.
-func (v *view) stopAtNodes(why string) decision {
-	if v.hasWorkerThatCannotJoin() {
-		return decision{stop: &JoinError{why}}
-	}
-	return decision{stop: errors.New(why)}
-}
-
-// JoinError reports that a roll has stopped, and that a worker from the current launch template has not become a working node.
-type JoinError struct{ why string }
-
-func (e *JoinError) Error() string { return e.why }
 
 // whyEndless names an outdated instance that the roll itself has had launched; empty if there is none. Its successor would be no better.
 // A single one that is no node yet may be an autoscaler's, from before the launch template changed, and never become one.

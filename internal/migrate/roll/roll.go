@@ -129,6 +129,11 @@ func (r *Roll) decide(ctx context.Context) (v *view, d decision, err error) {
 		if retry.IsPermanent(r.unobserved) {
 			return nil, d, r.unobserved
 		}
+		if can, known := v.canWorkersJoin(); known && r.RecordJoining != nil {
+			if err := r.RecordJoining(ctx, can); err != nil {
+				return nil, d, err
+			}
+		}
 		if d = decideNext(v); len(d.finished) == 0 {
 			return v, d, nil
 		}

@@ -209,19 +209,22 @@ func (v *view) describeFailures(failures []Failure) string {
 			lines[n] += " (it was failing before the migration began)"
 		}
 	}
-	return joinFirstFew(lines, "; ")
+	return humanize.FirstFew(lines, "; ")
 }
 
-// hasWorkerThatCannotJoin reports whether a worker from the current launch template has used up its time, and has never worked.
-func (v *view) hasWorkerThatCannotJoin() bool {
+// canWorkersJoin reports whether workers from the current launch templates become working nodes. known is false unless one has just
+// done so, or has failed to for half of its time.
+func (v *view) canWorkersJoin() (can, known bool) {
 	for _, g := range v.groups {
 		for _, i := range v.relevantInstances(g) {
-			isNew := !g.ControlPlane && !i.Outdated && v.Journal.launchedByRun(i.ID)
-			hasHadItsTime := !i.failingSince.IsZero() && v.Time.Sub(i.failingSince) >= v.JoinTimeout/2
-			if isNew && hasHadItsTime && !i.wasAvailable && !i.Stopped {
-				return true
+			if g.ControlPlane || i.Outdated || i.Stopped || !v.Journal.launchedByRun(i.ID) {
+				continue
 			}
+			if !i.wasAvailable && v.Time.Sub(i.failingSince) >= v.JoinTimeout/2 && !i.isHealthy() {
+				return false, true
+			}
+			can = can || i.wasUnhealthy && i.status == available
 		}
 	}
-	return false
+	return can, can
 }

@@ -80,8 +80,6 @@ func (p *Position) trackStates(f plan.File, e journal.Entry) error {
 		set(ControlPlaneDegraded, true)
 	case replacesControlPlane && (isValidation(e) || e.Kind == journal.Outcome && e.Result == ResultDone):
 		set(ControlPlaneDegraded, false)
-	case p.RecordsStates && p.StepInProgress().Replaces() == cluster.RoleNode && isValidation(e):
-		set(WorkersCannotJoin, false) // a new worker has taken an old one's place
 	case !p.RecordsStates && e.Action != "" && (e.Kind == journal.Intent || e.Kind == journal.Outcome):
 		// The journal of an earlier release tells only which action is unfinished.
 		isCutShort := !slices.Contains([]string{ResultDone, EndedWaiting, EndedPaused}, e.Result)

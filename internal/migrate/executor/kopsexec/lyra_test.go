@@ -95,6 +95,7 @@ func (unsupervised) GiveUp(string, string) error                                
 func (unsupervised) IsTerminating(string) bool                                       { return false }
 func (unsupervised) Awaiting(roll.Wait)                                              {}
 func (unsupervised) ReturnedToService([]string)                                      {}
+func (unsupervised) Note(string)                                                     {}
 func (unsupervised) Log(string)                                                      {}
 
 func (unsupervised) Recording(ctx context.Context) context.Context { return ctx }

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // ControlPlaneTimeout is the least time that a new control-plane node gets until its etcd members, its API server and its
@@ -48,6 +49,9 @@ func (r *Replacer) newRoller(s plan.Planned, sup reconcile.Supervisor, j roll.Jo
 		c.JoinTimeout = max(c.JoinTimeout, ControlPlaneTimeout)
 		c.Handover = r.newHandover(sup)
 		c.BeforeTermination = func(ctx context.Context) error { return r.env.MarkEtcd(ctx, *observer.last.Load()) }
+	}
+	c.RecordJoining = func(ctx context.Context, can bool) error {
+		return reconcile.RecordState(sup.Recording(ctx), runstate.WorkersCannotJoin, !can)
 	}
 	run := Run{Step: s, Journal: j, Log: sup.Log, Last: func() step.Snapshot { return *observer.last.Load() }}
 	for _, x := range r.extensions {
