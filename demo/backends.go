@@ -45,7 +45,7 @@ func (s *simulation) backends() runner.Backends {
 			return operator{FakeAWS: s.aws}, nil
 		},
 		Kops:        s.openKops,
-		API:         s.api,
+		API:         s.apps,
 		Etcd:        func(kube.Config) replace.EtcdProber { return healthyEtcd{} },
 		Controllers: func(string, []byte, kube.Config) controllerprobe.Prober { return nil },
 		Probes: func(ctx context.Context, api *rest.Config, name string, _ []probe.Target, every time.Duration) (probesource.Operator, []journal.Unmeasured, error) {

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"path"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
+	"github.com/muster-dev/muster/internal/testing/workloadtest"
 )
 
 const (
@@ -38,8 +40,8 @@ const (
 // The simulation's delays are round figures, not measurements.
 const (
 	updateTime = 45 * time.Second
-	bootTime   = 3 * time.Minute
-	budgetTime = 4 * time.Minute
+	bootTime   = 90 * time.Second
+	startTime  = 15 * time.Second // of a pod
 )
 
 var (
@@ -57,14 +59,17 @@ type simulation struct {
 	store  *mem.Store
 	aws    kopstest.FakeAWS
 	api    *kubetest.Server
+	apps   *workloadtest.Cluster // stands in front of api
 	booter *kopstest.Booter
+	// imageIsLost keeps the colleague from pushing the image again.
+	imageIsLost atomic.Bool
 }
 
 // newSimulation creates the cluster, and runs its nodes until ctx ends.
 func newSimulation(ctx context.Context, t *testing.T) (*simulation, error) {
 	st := &mem.Store{Name: bucket}
 	s := &simulation{store: st, aws: kopstest.FakeAWS{Store: st}, api: kubetest.New()}
-	s.booter = &kopstest.Booter{Cluster: clusterName, Store: st, Provider: s.aws, Kube: s.api.Client(t), Every: 10 * time.Second}
+	s.booter = &kopstest.Booter{Cluster: clusterName, Store: st, Provider: s.aws, Kube: s.api.Client(t), Every: 10 * time.Second, NoWebPods: true, EditNode: describeNode}
 	if err := errors.Join(s.storeSpecs(ctx), s.createCloud(ctx), s.backUpEtcd(ctx)); err != nil {
 		return nil, fmt.Errorf("create the simulated cluster: %w", err)
 	}
@@ -78,7 +83,8 @@ func newSimulation(ctx context.Context, t *testing.T) (*simulation, error) {
 		return nil, err
 	}
 	s.delayBoots()
-	go s.holdUpADrain(ctx)
+	s.apps = workloadtest.Start(s.api, 1, applications...)
+	go s.pushTheImageAgain(ctx)
 	go func() {
 		for sleep(ctx, 15*time.Minute) == nil {
 			_ = s.backUpEtcd(ctx) // Muster reports a backup that is missing

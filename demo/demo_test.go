@@ -22,6 +22,13 @@ const clusterVariable = "MUSTER_DEMO_CLUSTER"
 
 var clusters = map[string]func(context.Context, *testing.T) (*simulation, error){
 	"healthy": newSimulation,
+	"without the image": func(ctx context.Context, t *testing.T) (*simulation, error) {
+		s, err := newSimulation(ctx, t)
+		if err == nil {
+			s.imageIsLost.Store(true)
+		}
+		return s, err
+	},
 	"without new nodes": func(ctx context.Context, t *testing.T) (*simulation, error) {
 		s, err := newSimulation(ctx, t)
 		if err == nil {
@@ -60,6 +67,7 @@ func rollBackWithRedirectedOutput() {
 		if err != nil {
 			return err
 		}
+		sim.apps.SetFault(reports.Key(), "")
 		ctx := runner.WithBackends(t.Context(), sim.backends())
 		s := story{streams: console.Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}, clock: c}
 		if err := cmp.Or(s.blockerAndFix(ctx, sim), s.expect(ctx, cli.ExitFindings, "migrate", "--yes")); err != nil {
@@ -108,7 +116,12 @@ func TestTheDemoPlaysThroughWithoutATerminal(t *testing.T) {
 	const fix = "edit instancegroup nodes --name atlas.k8s.local --set spec.maxSize=3"
 	wantInOrder(t, string(out), "is simulated", "kOps's guide", "$ kops reconcile", "cannot join", "AccessDenied", "kms:GenerateRandom",
 		"BLOCKERS", fix, "$ kops "+fix, "PLAN",
-		"PodDisruptionBudget shop/web", "$ muster approve", "$ muster approve", "Done: atlas.k8s.local", "6 nodes")
+		"muster: stopped in step 7", "Deployment shop/reports has 2 of 3 pods ready", "not found", "Muster has put back the pods of Deployment shop/reports",
+		"This is not urgent", "without it muster migrate atlas.k8s.local", "--ignore-pod 'shop/reports-", "A colleague pushes",
+		"Workloads both workloads have their pods", "$ muster approve", "$ muster approve", "Done: atlas.k8s.local", "6 nodes", "Both workloads have their pods")
+	if strings.Contains(string(out), "your workloads are healthy") {
+		t.Errorf("an approval asks the operator to check what Muster has compared:\n%s", out)
+	}
 }
 
 func TestTheDemoFailsIfItsMigrationDoes(t *testing.T) {
@@ -118,5 +131,6 @@ func TestTheDemoFailsIfItsMigrationDoes(t *testing.T) {
 	if code := cmd.ProcessState.ExitCode(); code != 1 {
 		t.Errorf("exit code %d, want 1", code)
 	}
-	wantInOrder(t, string(out), "has not registered as a Node", "demo: muster migrate has ended with exit code 1")
+	wantInOrder(t, string(out), "has not registered as a Node", "THIS IS URGENT: a new worker has not become a working node", "Pause the autoscaler",
+		"demo: muster migrate has ended with exit code 1")
 }

@@ -4,13 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
-
-	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -26,31 +20,6 @@ func (s *simulation) delayBoots() {
 		}
 		return time.Since(launched[i.ID]) < bootTime
 	})
-}
-
-// holdUpADrain gives the pods of shop/web a PodDisruptionBudget. After their first eviction, it blocks the next drain for budgetTime.
-func (s *simulation) holdUpADrain(ctx context.Context) {
-	allow := func(disruptions int32) {
-		s.api.DropBudgets()
-		s.api.PutBudget(policyv1.PodDisruptionBudget{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"},
-			Spec:       policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt(1)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}},
-			Status:     policyv1.PodDisruptionBudgetStatus{DisruptionsAllowed: disruptions, ExpectedPods: workers, CurrentHealthy: workers - 1 + disruptions, DesiredHealthy: workers - 1},
-		}, 0)
-	}
-	isDraining := func(p corev1.Pod) bool {
-		node := s.api.Node(p.Spec.NodeName)
-		return node != nil && node.Spec.Unschedulable
-	}
-	allow(1)
-	for len(s.api.Evicted()) == 0 || !slices.ContainsFunc(s.api.Pods("web-"), isDraining) {
-		if sleep(ctx, 5*time.Second) != nil {
-			return
-		}
-	}
-	for wait := budgetTime; sleep(ctx, wait) == nil; wait = time.Minute {
-		allow(1)
-	}
 }
 
 // check returns an error unless the cluster has DNS mode None, and every instance is a node that was launched from the current template.

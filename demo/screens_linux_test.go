@@ -44,10 +44,16 @@ func rowsBefore(term *ptytest.Session, prefix string) []string {
 	return strings.Split(text[:max(strings.LastIndex(text, "\n"+prefix), 0)], "\n")
 }
 
+const (
+	toStart        = `^Type the cluster's name to start:`
+	aboutAChange   = `^What shall Muster do`
+	aboutAWorkload = `^How shall the run go on\? \[retry/ignore/stop\]`
+	whichCommand   = `^Which command`
+)
+
 // The user migrates the workers, rolls back, and then migrates the whole cluster.
 func TestTheDemoInATerminal(t *testing.T) {
-	const start, rollBack, whichCommand = `^Type the cluster's name to start:`, `^Type the cluster's name to roll back:`, `^Which command`
-	const aboutAChange = `^What shall Muster do`
+	const rollBack = `^Type the cluster's name to roll back:`
 	t.Parallel()
 	term := ptytest.Start(t, demo(t, "healthy"))
 
@@ -57,15 +63,20 @@ func TestTheDemoInATerminal(t *testing.T) {
 		wantInOrder(t, term.String()[strings.LastIndex(term.String(), "QUESTION 1 OF 1"):], "MaxSize: 3 -> 2", "keep", "--set spec.maxSize=3", "change", "stop")
 		term.Type(answer + "\n")
 		if answer != "stop" {
-			term.Answer(start, "")
+			term.Answer(toStart, "")
 		}
 		term.Answer(whichCommand, "migrate")
 	}
 	term.Answer(aboutAChange, "keep")
-	agreeUntil(term, start)
-	wantOnScreen(t, term.Lines(), `^PLAN `, `4\. Clean up`, `^BEFORE YOU START`, `Muster first edits 1 spec`, `Every pod restarts\. Do not run kops update`, start)
+	agreeUntil(term, toStart)
+	wantOnScreen(t, term.Lines(), `^PLAN `, `4\. Clean up`, `^BEFORE YOU START`, `Muster first edits 1 spec`, `Every pod restarts\. Do not run kops update`, toStart)
 	term.Type(clusterName + "\n")
-	term.Answer(`/later\]$`, "later")
+	term.Expect(aboutAWorkload)
+	wantOnScreen(t, term.Lines(), `^Stopped in step 7`, `shop/reports`, `not\s+found`, `Muster has put back`, `^  retry `, `^  ignore `, `^  stop `, aboutAWorkload)
+	term.Type("retry\n")
+	term.Expect(`/later\]$`)
+	wantOnScreen(t, term.Lines(), `^Both workloads have their pods, as before the run`, `/later\]$`)
+	term.Type("later\n")
 
 	for answer, result := range map[string]string{"": `^Nothing was changed\.`, "yes": `"yes" is not ` + clusterName} {
 		term.Answer(whichCommand, "rollback")
@@ -80,16 +91,16 @@ func TestTheDemoInATerminal(t *testing.T) {
 	wantOnScreen(t, term.Lines(), `^Rolled back\.`, `^The rollback replaced 3 nodes`, `probes to the API`, `^  1\.  If you keep the spec`, `Optionally`)
 
 	term.Type("migrate\n") // which asks about no change, since the edit has stayed
-	agreeUntil(term, start)
-	wantOnScreen(t, term.Lines(), `^PLAN `, `^BEFORE YOU START`, `was rolled back by`, start)
+	agreeUntil(term, toStart)
+	wantOnScreen(t, term.Lines(), `^PLAN `, `^BEFORE YOU START`, `was rolled back by`, toStart)
 	term.Type(clusterName + "\n")
 	agreeUntil(term, `^Done: `)
 	term.WantExit(0)
 	wantOnScreen(t, rowsBefore(term, "That was a simulation"), `^Done: `, `^The migration replaced 6 nodes in \d`, `^Muster sent [\d,]+ probes to the API`,
 		`^Ready for kOps 1\.37`, `^  1\.  If you keep the spec`, `^  2\.  Switch your pipelines`, `^ +kops reconcile cluster`, `^  5\.  Optionally`)
 
-	wantOnScreen(t, strings.Split(term.FirstFrame(`Blocked for 2 min`).String(), "\n"), `^ Prepare: done +> Workers: 1 of 3 +Control plane: 0 of 3 +Clean up$`,
-		`^ About \d+ min left`, `^ ! Blocked for 2 min by PodDisruptionBudget shop/web\. Stops in \d+ min\.$`, `The API has answered every probe`)
+	wantOnScreen(t, strings.Split(term.FirstFrame(`Waiting for 1 min.*instance i-0008`).String(), "\n"),
+		`^ Prepare: done +> Workers: 1 of 3 +Control plane: 0 of 3 +Clean up$`, `^ About \d+ min left`, `The API has answered every probe`)
 	if screen := term.String(); strings.Contains(screen, "Cluster changes have been applied") {
 		t.Errorf("the screen has the log of kOps:\n%s", screen)
 	}
@@ -102,4 +113,33 @@ func TestARollbackWithRedirectedOutputIsADryRun(t *testing.T) {
 	term := ptytest.Start(t, demo(t, redirected))
 	term.Expect(`To roll back, add --yes\.`)
 	term.WantExit(0)
+}
+
+func TestEachAnswerAboutAWorkloadThatCannotStart(t *testing.T) {
+	t.Parallel()
+	term := ptytest.Start(t, demo(t, "without the image"))
+	agreeUntil(term, aboutAChange)
+	term.Type("keep\n")
+	agreeUntil(term, toStart)
+	term.Type(clusterName + "\n")
+
+	term.Answer(aboutAWorkload, "retry")
+	term.Answer(aboutAWorkload, "stop")
+	term.Expect(whichCommand)
+	wantInOrder(t, term.String(), "This is not urgent", "without it muster migrate", "--ignore-pod 'shop/reports-")
+
+	term.Type("migrate\n")
+	agreeUntil(term, aboutAWorkload)
+	term.Type("ignore\n")
+	term.Expect(`/later\]$`)
+	wantOnScreen(t, term.Lines(), `^1 of 2 workloads has its pods`, `^ +! +Deployment shop/reports has 0 of 3 pods ready`)
+	if strings.Contains(term.String(), "All checks have passed") {
+		t.Errorf("all checks are said to have passed, although a workload is down:\n%s", term)
+	}
+
+	term.Type("yes\n")
+	agreeUntil(term, `^Done: `)
+	term.WantExit(0)
+	lastScreen := term.String()[strings.LastIndex(term.String(), "Done: "):]
+	wantInOrder(t, lastScreen, "Deployment shop/reports has 0 of 3 pods ready", "Muster went on without Deployment shop/reports: --ignore-pod")
 }

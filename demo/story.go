@@ -1,14 +1,18 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/migrate/runner"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // A story narrates the demo, and runs its commands.
@@ -57,8 +61,7 @@ workers' IAM role. Meanwhile the autoscaler launches a worker.`)
 		return err
 	}
 	s.say(fmt.Sprintf("Worker %s cannot join. Its old launch template needs those permissions:\n  %s", worker, why))
-	s.say(`The running workers keep working. New workers can join again once kOps has
-replaced the control plane and updated their launch template.`)
+	s.say("New workers can join again once kOps has replaced the control plane.")
 	return s.waitForEnter(ctx)
 }
 
@@ -83,7 +86,8 @@ const theMigration = "3. The migration"
 // migrateWithUser lets the user answer, roll back and interrupt, until the cluster is migrated or the user quits.
 func (s *story) migrateWithUser(ctx context.Context, sim *simulation) error {
 	s.heading(theMigration)
-	s.say(`You answer the questions. A PodDisruptionBudget will hold up the second drain.
+	s.say(`You answer the questions. The image of shop/reports has left its registry, and
+is only on the old workers. A colleague pushes it again when Muster asks.
 At an approval you can answer rollback, and at any time you can press Ctrl-C.`)
 	if err := s.waitForEnter(ctx); err != nil {
 		return err
@@ -91,7 +95,7 @@ At an approval you can answer rollback, and at any time you can press Ctrl-C.`)
 	const migrate, quit = "migrate", "quit"
 	for next := migrate; next != quit; {
 		switch code := s.muster(ctx, next); {
-		case code == cli.ExitFailed:
+		case code == cli.ExitFailed && !s.hasStoppedAtAWorkload(ctx):
 			return fmt.Errorf("muster %s has failed", next)
 		case code == cli.ExitOK && sim.check(ctx) == nil:
 			s.sayGoodbye()
@@ -108,15 +112,18 @@ At an approval you can answer rollback, and at any time you can press Ctrl-C.`)
 // migrateAsPipeline plays through, with the commands for a machine without a terminal.
 func (s *story) migrateAsPipeline(ctx context.Context, sim *simulation) error {
 	s.heading(theMigration)
-	s.say(`There is no terminal, so the demo does what a pipeline would do: it passes --yes,
-and gives each approval with muster approve. In a terminal, Muster asks instead.
-A PodDisruptionBudget will hold up the second drain.`)
-	const approvals = 2
-	for range approvals {
-		if err := s.expect(ctx, cli.ExitFindings, "migrate", "--yes"); err != nil {
-			return err
-		}
-		if err := s.expect(ctx, cli.ExitOK, "approve"); err != nil {
+	s.say(`Without a terminal, the demo acts as a pipeline does, with --yes and approve.
+The image of shop/reports has left its registry, and is only on the old workers.`)
+	if err := s.expect(ctx, cli.ExitFailed, "migrate", "--yes"); err != nil {
+		return err
+	}
+
+	s.say("\nA colleague pushes the image again.")
+	if err := s.expect(ctx, cli.ExitFindings, "migrate", "--yes"); err != nil {
+		return err
+	}
+	for _, step := range []string{"roll-control-plane", "scrub"} {
+		if err := s.expect(ctx, cli.ExitOK, "approve", "--step", step); err != nil {
 			return err
 		}
 	}
@@ -128,6 +135,15 @@ A PodDisruptionBudget will hold up the second drain.`)
 	}
 	s.sayGoodbye()
 	return nil
+}
+
+// hasStoppedAtAWorkload reports whether the run has ended because the user answered stop when shop/reports did not come back.
+func (s *story) hasStoppedAtAWorkload(ctx context.Context) bool {
+	var out bytes.Buffer
+	cli.Run(ctx, console.Streams{In: strings.NewReader(""), Out: &out, Err: io.Discard}, []string{"status", clusterName, "-o", "json"})
+
+	var status struct{ Stop runstate.Stop }
+	return json.Unmarshal(out.Bytes(), &status) == nil && status.Stop.Cause == runstate.CauseWorkload
 }
 
 func (s *story) sayGoodbye() {
