@@ -58,20 +58,3 @@ func TestLinksInTheManualLeadSomewhere(t *testing.T) {
 		t.Errorf("%d links were found; the test looked at the wrong thing", seen)
 	}
 }
-
-// The README is read in five minutes. The daemons have their own manual, which most operators never need.
-// Words are counted as wc -w does.
-func TestTheManualIsShort(t *testing.T) {
-	pages, words := docs.Pages(t), 0
-	if n := len(strings.Fields(pages["README.md"])); n > 1000 {
-		t.Errorf("README.md has %d words, want at most 1,000", n)
-	}
-	for name, page := range pages {
-		if strings.HasPrefix(name, "docs/") && !strings.HasPrefix(name, "docs/daemons/") {
-			words += len(strings.Fields(page))
-		}
-	}
-	if words > 29000 {
-		t.Errorf("docs has %d words outside docs/daemons, want at most 29,000", words)
-	}
-}

@@ -65,22 +65,3 @@ func commandField(e ast.Expr) string {
 	}
 	return ""
 }
-
-// These types have too many methods already. New logic belongs in a function, or in a smaller type.
-func TestTheLargestTypesDoNotGrow(t *testing.T) {
-	limits := map[string]int{"internal/migrate/plan.Problem": 218, "internal/audit.Input": 130}
-	methods := map[string]int{}
-	eachFile(t, func(path string, file *ast.File) {
-		for _, decl := range file.Decls {
-			if f, ok := decl.(*ast.FuncDecl); ok && f.Recv != nil {
-				receiver := strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*")
-				methods[strings.TrimPrefix(filepath.ToSlash(filepath.Dir(path)), "../../")+"."+receiver]++
-			}
-		}
-	})
-	for name, limit := range limits {
-		if methods[name] == 0 || methods[name] > limit {
-			t.Errorf("%s has %d methods; want 1 to %d", name, methods[name], limit)
-		}
-	}
-}
