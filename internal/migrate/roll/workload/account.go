@@ -11,7 +11,9 @@ type account struct {
 	Workload Ref `json:"workload"`
 	// Level is how many of the owner's pods would be up without the evictions.
 	Level int `json:"level"`
-	// Evictions are in the order in which they were allowed.
+	// WorkloadLevel is the same for all owners of the workload together.
+	WorkloadLevel int `json:"workloadLevel,omitempty"`
+	// Evictions are in the order in which they took place, followed by those that are only allowed so far.
 	Evictions []eviction `json:"evictions,omitempty"`
 	// Generation is that of a custom resource at the first of them; 0 if it is not known.
 	Generation int64 `json:"generation,omitempty"`
@@ -68,8 +70,25 @@ func (a *account) hasAllowed(id podID) bool {
 // settle takes the owner's pods as they are for the measure. It is called while none is missing.
 func (a *account) settle(o *observation) {
 	a.Level, a.settled, a.wait = o.countUp(a.Owner), map[podID]bool{}, wait{}
+	a.WorkloadLevel = o.countUpInWorkload(a.Workload)
 	for _, p := range o.byOwner[a.Owner] {
 		a.settled[p.podID] = true
+	}
+}
+
+// raiseLevel counts the settled pods that have come up since the last observation as up before the evictions. It is called when the
+// first of those is seen. A budget lets an eviction through as soon as another pod is ready, and that pod is not its successor.
+func (a *account) raiseLevel(o *observation) {
+	level := len(a.missing(o))
+	for _, p := range o.byOwner[a.Owner] {
+		if p.up && a.settled[p.podID] {
+			level++
+		}
+	}
+
+	if level > a.Level {
+		a.WorkloadLevel += level - a.Level
+		a.Level = level
 	}
 }
 
@@ -81,6 +100,18 @@ func (a *account) missing(o *observation) (all []eviction) {
 		}
 	}
 	return all
+}
+
+// sortEvictions moves the evictions that have taken place before the others. A budget lets them through in any order.
+func (a *account) sortEvictions(o *observation) {
+	sorted := a.missing(o)
+	for _, e := range a.Evictions {
+		if o.isInPlace(e.Pod) {
+			sorted = append(sorted, e)
+		}
+	}
+
+	a.Evictions = sorted
 }
 
 // successorsDown returns the pods that may have been created for a missing one, and are not up.
@@ -129,6 +160,21 @@ func (a *account) balance(o *observation, uncreated func() int) (changed bool) {
 	a.Evictions = slices.DeleteFunc(a.Evictions, func(e eviction) bool { return slices.Contains(back, e) })
 	a.noteArrivals(o, back)
 	return len(back) > 0
+}
+
+// countRolledOut returns how many missing pods a rollout is still starting under another owner. It scales the old owner down first where
+// pods are not ready, and so takes away the successor of an evicted pod before the workload has another.
+func (a *account) countRolledOut(o *observation) int {
+	starting := 0
+	for _, owner := range o.owners[a.Workload] {
+		for _, p := range o.byOwner[owner] {
+			if owner != a.Owner && p.isLive() && !p.up && p.trouble.kind == noTrouble {
+				starting++
+			}
+		}
+	}
+
+	return min(starting, max(a.WorkloadLevel-o.countUpInWorkload(a.Workload), 0))
 }
 
 // writeOffSurplus returns how many of the missing pods lack a node only because a [account.Surplus] pod has taken it.

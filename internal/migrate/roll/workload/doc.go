@@ -16,7 +16,8 @@
 //   - Its owner has fewer ready pods than it had then.
 //   - A pod that was created since is not ready, or the owner wants more pods than it has.
 //
-// A pod whose successor has the same name, as in a StatefulSet, is missing until that successor is ready.
+// A pod whose successor has the same name, as in a StatefulSet, is missing until that successor is ready. One whose successor a
+// rollout has removed is missing while the rollout's own pods start, but for at most half of the timeout.
 //
 // # Invariants
 //

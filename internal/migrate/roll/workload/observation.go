@@ -20,6 +20,8 @@ type observation struct {
 
 	pods    map[podID]*observedPod
 	byOwner map[Ref][]*observedPod
+	// owners has the owners of each workload: during a rollout, a Deployment has several.
+	owners map[Ref][]Ref
 	// proven has the owners of which a pod is up on a new node.
 	proven map[Ref]bool
 }
@@ -50,7 +52,7 @@ type observedPod struct {
 func newObservation(c Config, s roll.Snapshot, pods []Pod, previous *observation) *observation {
 	o := &observation{
 		began: s.Time, nodes: map[string]node{},
-		pods: make(map[podID]*observedPod, len(pods)), byOwner: map[Ref][]*observedPod{}, proven: map[Ref]bool{},
+		pods: make(map[podID]*observedPod, len(pods)), byOwner: map[Ref][]*observedPod{}, owners: map[Ref][]Ref{}, proven: map[Ref]bool{},
 	}
 	o.addNodes(c, s)
 
@@ -60,6 +62,9 @@ func newObservation(c Config, s roll.Snapshot, pods []Pod, previous *observation
 		o.pods[p.podID] = p
 		if !p.hasOwner() || p.unwatched {
 			continue
+		}
+		if o.byOwner[p.owner] == nil {
+			o.owners[p.workload] = append(o.owners[p.workload], p.owner)
 		}
 		o.byOwner[p.owner] = append(o.byOwner[p.owner], p)
 		if p.up && o.nodes[p.node].new {
@@ -135,6 +140,14 @@ func (o *observation) countUp(owner Ref) (n int) {
 		if p.up {
 			n++
 		}
+	}
+	return n
+}
+
+// countUpInWorkload returns how many pods of a workload are up, whichever of its owners has them.
+func (o *observation) countUpInWorkload(workload Ref) (n int) {
+	for _, owner := range o.owners[workload] {
+		n += o.countUp(owner)
 	}
 	return n
 }

@@ -22,6 +22,9 @@ type wait struct {
 	// restartsExcused are the restarts up to the last time when the pods may have lacked another workload.
 	restartsExcused int
 
+	// rolledOut is how many of the missing pods a rollout is starting under another owner.
+	rolledOut int
+
 	// owner is the owner as last read, and ownerErr why the last read has failed.
 	owner    ownerState
 	ownerErr error
@@ -58,6 +61,8 @@ type shortfall struct {
 	// leaving is true if an evicted pod still terminates, and draining if its drain still waits for that.
 	leaving, draining bool
 	proven, runsOnce  bool
+	// rollingOut is true if a rollout is starting pods in place of the missing ones.
+	rollingOut bool
 	// nodeExpected is true if a node is on its way, or will be once an old node is terminated.
 	nodeExpected bool
 	// othersStarting is true if pods of other workloads, which this one may need, have yet to come back.
@@ -77,7 +82,7 @@ func (s shortfall) needs() roll.Need {
 	}
 
 	switch {
-	case len(s.down) == 0 && s.leaving, len(s.down) > 0 && crowdedOut == len(s.down):
+	case len(s.down) == 0 && s.leaving && !s.rollingOut, len(s.down) > 0 && crowdedOut == len(s.down):
 		return roll.NeedsRemoval
 	case len(s.down) > 0 && nodeless == len(s.down):
 		return roll.NeedsNode
@@ -156,7 +161,7 @@ func (w *Watch) findTrouble(ctx context.Context, wt *wait, s shortfall, pod *obs
 		return trouble{}
 	case pod != nil:
 		return w.readEvent(ctx, wt, pod.Namespace, pod.UID)
-	case s.leaving:
+	case s.leaving, s.rollingOut:
 		return trouble{}
 	case wt.ownerErr != nil:
 		return trouble{text: "has not been created, and it is unknown why: " + quote("", wt.ownerErr.Error())}
@@ -194,6 +199,8 @@ func describeShortfall(s shortfall, pod *observedPod, t trouble) string {
 		why = fmt.Sprintf("pod %s on node %s %s", pod.Name, pod.node, cmp.Or(why, "is starting"))
 	case pod != nil:
 		why = fmt.Sprintf("pod %s %s", pod.Name, cmp.Or(why, "has not been scheduled yet"))
+	case s.rollingOut:
+		why = "a rollout is starting new pods"
 	case s.leaving:
 		why = "an evicted pod is still terminating"
 	default:

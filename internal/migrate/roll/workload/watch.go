@@ -218,6 +218,7 @@ func (w *Watch) update(ctx context.Context, a *account) {
 		w.unsaved = true
 	}
 
+	a.sortEvictions(w.seen)
 	wanted := len(a.Evictions)
 	a.Evictions = slices.DeleteFunc(a.Evictions, func(e eviction) bool { return w.Ignores(e.Pod.Namespace, e.Pod.Name) })
 	if len(a.Evictions) < wanted {
@@ -225,10 +226,21 @@ func (w *Watch) update(ctx context.Context, a *account) {
 		w.unsaved = true
 	}
 
+	hadAllPods := a.since.IsZero() && !a.returning
+	if hadAllPods {
+		a.raiseLevel(w.seen)
+	}
+
+	// A rollout may fail by itself, and never stops a run. So the wait for one ends well before the deadline.
+	a.rolledOut = 0
+	if a.since.IsZero() || w.seen.began.Sub(a.since) < w.Timeout/2 {
+		a.rolledOut = a.countRolledOut(w.seen)
+	}
+
 	asked := false
 	returned := a.balance(w.seen, func() int {
 		asked = true
-		return w.countUncreated(ctx, a)
+		return w.countUncreated(ctx, a) + a.rolledOut
 	})
 	if !asked {
 		a.uncreatedSince, a.ownerErr = time.Time{}, nil
@@ -253,7 +265,11 @@ const creationGrace = 30 * time.Second
 // countUncreated returns how many more pods an owner wants than it has.
 func (w *Watch) countUncreated(ctx context.Context, a *account) int {
 	all := len(a.Evictions)
-	a.uncreatedSince = cmp.Or(a.uncreatedSince, w.seen.began)
+
+	// A StatefulSet, like many operators, creates the next pod only when the last one is ready.
+	if a.uncreatedSince.IsZero() || len(a.successorsDown(w.seen)) > 0 {
+		a.uncreatedSince = w.seen.began
+	}
 	a.owner, a.ownerErr = w.owners.read(ctx, a.Owner)
 
 	// A custom resource without replicas has been scaled down, as far as anyone can tell, if its spec has changed.
@@ -317,7 +333,7 @@ func (w *Watch) shortfallOf(a *account) shortfall {
 	s := shortfall{
 		workload: a.Workload, up: o.countUp(a.Owner), down: a.successorsDown(o), proven: o.proven[a.Owner], nodeExpected: o.booting,
 	}
-	s.level = max(a.Level, s.up+1)
+	s.level, s.rollingOut = max(a.Level, s.up+1), a.rolledOut > 0
 
 	for _, e := range a.missing(o) {
 		s.nodes, s.patterns = lists.Union(s.nodes, []string{e.Node}), lists.Union(s.patterns, []string{e.Pattern})
