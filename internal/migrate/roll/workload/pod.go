@@ -61,6 +61,8 @@ type Pod struct {
 	startup time.Duration
 	// trouble is what its status says against it.
 	trouble trouble
+	// waiting is the kubelet's reason why a container does not run, such as ContainerCreating; empty if all do.
+	waiting string
 }
 
 // Summarize returns what this package needs to know of a pod.
@@ -92,6 +94,9 @@ func Summarize(p *corev1.Pod) Pod {
 
 	for _, c := range containerStatuses(p) {
 		s.restarts = max(s.restarts, int(c.RestartCount))
+		if c.State.Waiting != nil && s.waiting == "" {
+			s.waiting = c.State.Waiting.Reason
+		}
 		if exit := c.LastTerminationState.Terminated; exit != nil && exit.FinishedAt.After(s.lastExit) {
 			s.lastExit = exit.FinishedAt.Time
 		}

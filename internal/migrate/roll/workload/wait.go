@@ -142,6 +142,9 @@ func (w *Watch) judge(ctx context.Context, wt *wait, s shortfall) roll.Absence {
 		lasting = pod.restarts >= max(lastingRestarts, wt.restartsExcused+crashingRestarts)
 	}
 	overdue := !now.Before(deadline)
+	if overdue && t.text == "" && pod != nil && pod.node != "" && !pod.ready {
+		t.text = describeLateStart(pod)
+	}
 
 	wt.absence = roll.Absence{
 		Failure: roll.Failure{Subject: s.workload.String(), Reason: describeShortfall(s, pod, t)},
@@ -189,6 +192,14 @@ func (w *Watch) readEvent(ctx context.Context, wt *wait, namespace string, uid t
 	}
 	wt.event = troubleOfEvent(event)
 	return wt.event
+}
+
+// describeLateStart says how far a pod has got that has run out of time, if no event says more or Muster may not read events.
+func describeLateStart(pod *observedPod) string {
+	if pod.waiting != "" {
+		return "has not started: " + quote("", pod.waiting)
+	}
+	return "is not ready"
 }
 
 // describeShortfall continues a sentence that begins with the workload.
