@@ -2,6 +2,7 @@ package workloadtest
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -50,6 +51,18 @@ func (c *Cluster) Record(key string) Record {
 	record.Replicas = w.Replicas
 
 	return record
+}
+
+// History returns what has happened to a workload since [Start], an event a line, for the message of a failed test.
+func (c *Cluster) History(key string) string {
+	defer c.enter()()
+	return strings.Join(c.mustFind(key).history, "\n")
+}
+
+func (c *Cluster) note(w *workload, event string) {
+	if c.began {
+		w.history = append(w.history, c.now.Format(time.TimeOnly)+" "+event)
+	}
 }
 
 // Terminations returns the terminations so far, in order.
@@ -145,8 +158,21 @@ func (c *Cluster) noteDrain(n *node) {
 	}
 }
 
+// justNow is how long a client may take to notice that a pod is ready, and stays so.
+const justNow = 15 * time.Second
+
+// noteStart enters a pod in the account that has begun to work.
+func (p *pod) noteStart(now time.Time) {
+	w := p.workload
+	if w.missing == 0 && w.Autoscaler != nil {
+		w.gains = append(w.gains, now)
+	}
+
+	p.setWorks(true)
+}
+
 // noteEviction enters a pod in the account that a client is about to evict or delete.
-func (p *pod) noteEviction() {
+func (p *pod) noteEviction(now time.Time) {
 	w := p.workload
 	if !p.works {
 		return
@@ -154,6 +180,13 @@ func (p *pod) noteEviction() {
 
 	w.record.Evictions++
 	if !w.replacesPods() {
+		return
+	}
+
+	// A client cannot count on a pod that has only just become ready, so such a gain makes up for an eviction.
+	last := len(w.gains) - 1
+	if last >= 0 && now.Sub(w.gains[last]) < justNow {
+		w.gains = w.gains[:last]
 		return
 	}
 

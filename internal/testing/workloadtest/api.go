@@ -312,8 +312,9 @@ func (c *Cluster) deleteForClient(p *pod, options *metav1.DeleteOptions) any {
 	}
 
 	if len(options.DryRun) == 0 {
+		c.note(p.workload, p.Name+" is evicted")
 		c.noteDrain(p.node)
-		p.noteEviction()
+		p.noteEviction(c.now)
 		c.deletePod(p)
 	}
 

@@ -26,10 +26,13 @@ type workload struct {
 	// createFailures counts the pods in a row that could not be created.
 	createFailures int
 
-	record Record
+	record  Record
+	history []string
 	// missing counts the evicted pods that are not back. evictedFrom counts the evictions since none was missing.
 	missing     int
 	evictedFrom map[*node]int
+	// gains are the times at which the pods of an autoscaler became ready while none was missing.
+	gains []time.Time
 }
 
 // object is an API object that owns pods, directly or through another.
@@ -92,6 +95,7 @@ func (o *object) resize(replicas int) {
 }
 
 func (c *Cluster) scale(w *workload, replicas int) {
+	c.note(w, fmt.Sprint("scaled to ", replicas))
 	w.Replicas = replicas
 	w.top.resize(replicas)
 	w.settleAccount()
@@ -99,6 +103,7 @@ func (c *Cluster) scale(w *workload, replicas int) {
 }
 
 func (c *Cluster) rollOut(w *workload) {
+	c.note(w, "rollout")
 	w.revision++
 	w.hash = c.randomText(10)
 	w.top.generation++
@@ -252,6 +257,10 @@ func (c *Cluster) syncDeployment(w *workload) {
 		set.resize(set.replicas - unready - ready)
 		removable -= unready + ready
 		spareReady -= ready
+
+		if unready+ready > 0 {
+			c.queueSync(w) // there may be room for new pods now
+		}
 	}
 
 	for _, set := range w.children {

@@ -115,6 +115,9 @@ func (c *Cluster) setCondition(p *pod, kind corev1.PodConditionType, holds bool,
 // setContainer reports the container's state, and the conditions that follow from it (pkg/kubelet/status/generate.go).
 func (c *Cluster) setContainer(p *pod, state corev1.ContainerState, ready bool) {
 	status := p.container()
+	if status.Ready != ready {
+		c.note(p.workload, fmt.Sprint(p.Name, " has Ready ", ready))
+	}
 	status.State, status.Ready, status.Started = state, ready, new(state.Running != nil)
 
 	reason, message := "", ""
@@ -253,7 +256,7 @@ func (c *Cluster) runContainer(p *pod) {
 	}
 
 	if w.NoProbe {
-		p.setWorks(true)
+		p.noteStart(c.now)
 	} else {
 		c.probe(p, c.now.Add(w.Startup))
 	}
@@ -292,7 +295,7 @@ func (c *Cluster) probe(p *pod, readyAt time.Time) {
 	delay := min(probePeriod, readyAt.Sub(c.now))
 	if delay <= 0 && !c.suffers(p, NeverReady) {
 		c.setContainer(p, p.container().State, true)
-		p.setWorks(true)
+		p.noteStart(c.now)
 		return
 	}
 
@@ -325,6 +328,7 @@ func (c *Cluster) deletePod(p *pod) {
 		return
 	}
 
+	c.note(p.workload, p.Name+" terminates on "+p.node.name)
 	grace := *p.Spec.TerminationGracePeriodSeconds
 	p.DeletionGracePeriodSeconds = &grace
 	p.DeletionTimestamp = new(metav1.NewTime(c.now.Add(time.Duration(grace) * time.Second)))

@@ -291,6 +291,7 @@ func (c *Cluster) bind(p *pod, n *node) {
 	p.node, p.Spec.NodeName = n, n.name
 	n.pods = append(n.pods, p)
 	p.reserve(1)
+	c.note(p.workload, p.Name+" is bound to "+n.name)
 
 	c.setCondition(p, corev1.PodScheduled, true, "", "")
 	c.whileAlive(p, 0, func() { c.admit(p) })

@@ -192,6 +192,12 @@ func (c *Cluster) SetFault(key string, fault Fault) {
 	c.mustFind(key).Fault = fault
 }
 
+// DeleteBudget deletes the PodDisruptionBudget of a workload, if it has one.
+func (c *Cluster) DeleteBudget(key string) {
+	defer c.enter()()
+	c.mustFind(key).Budget = nil
+}
+
 // Pods returns copies of a workload's pods.
 func (c *Cluster) Pods(key string) []corev1.Pod {
 	defer c.enter()()

@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -76,13 +75,7 @@ func setupOn(t *testing.T, g cloudtest.Golden, version string) *elsewhere {
 		}}
 	}
 	time.Sleep(time.Hour)
-	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: inside{site: site}, Environment: inside{site: site}, Kube: s.kube.Client(t), Every: 47 * time.Second}
-	var running sync.WaitGroup
-	running.Go(func() { s.booter.Run(t.Context()) })
-	t.Cleanup(running.Wait)
-	if err := s.booter.Settled(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	s.runBooter(&kopstest.Booter{Cluster: s.name, Store: s.store, Provider: inside{site: site}, Environment: inside{site: site}, Kube: s.kube.Client(t), Every: 47 * time.Second})
 	return s
 }
 

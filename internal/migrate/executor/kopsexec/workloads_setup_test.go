@@ -33,6 +33,9 @@ var oldLabel = map[string]string{"example.com/disk": "ssd"}
 
 const oldZone = "us-east-1b"
 
+// groupLabel has the name of a node's instance group.
+const groupLabel = "kops.k8s.io/instancegroup"
+
 // appCluster describes a cluster on the fake AWS that has workloads.
 type appCluster struct {
 	seed         uint64
@@ -44,6 +47,16 @@ type appCluster struct {
 	restricted   bool          // Muster has the narrowest Kubernetes role
 	bootTime     time.Duration // of a new instance; default up to 10 s
 	workloads    []workloadtest.Workload
+}
+
+// String describes a cluster for the message of a failed test.
+func (c appCluster) String() string {
+	text := fmt.Sprintf("%d workers, %d control-plane nodes, no surge %t, --max-away %d, restricted role %t", c.workers, c.controlPlane, c.noSurge, c.maxAway, c.restricted)
+	for _, w := range c.workloads {
+		text += fmt.Sprintf("\n  %+v", w)
+	}
+
+	return text
 }
 
 // appSetup is a setup with simulated workloads, and the plan of its migration.
@@ -100,11 +113,42 @@ func (a *appSetup) startApps(booter *kopstest.Booter) {
 	if a.restricted {
 		a.apps.Forbid(workloadtest.RestrictedRole)
 	}
+	if a.operator != nil {
+		a.operator = appMachines{a.operator, a.apps}
+	}
+}
+
+// addApps gives workloads to another kind of setup, in place of its pods web-ID.
+func addApps(s *setup, c appCluster) *appSetup {
+	s.stopBooter()
+
+	err := s.kube.Client(s.t).CoreV1().Pods("shop").DeleteCollection(s.t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+
+	seen, err := s.booter.Provider.Observe(s.t.Context())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	for _, g := range seen.Groups {
+		for _, i := range g.Instances {
+			n := s.kube.Node(i.ID)
+			c.describeNode(g, n, true)
+			s.kube.PutNode(*n)
+		}
+	}
+
+	a, old := &appSetup{setup: s, appCluster: c}, s.booter
+	a.startApps(&kopstest.Booter{Cluster: s.name, Store: s.store, Provider: old.Provider, Environment: old.Environment, Every: 10 * time.Second})
+	a.file = s.plan(cluster.None)
+
+	return a
 }
 
 // describeNode gives a Node what the scheduler reads.
 func (c appCluster) describeNode(g cloud.Group, n *corev1.Node, isOld bool) {
-	labels := map[string]string{corev1.LabelHostname: n.Name, corev1.LabelTopologyZone: "us-east-1a"}
+	labels := map[string]string{corev1.LabelHostname: n.Name, corev1.LabelTopologyZone: "us-east-1a", groupLabel: g.Name}
 	maps.Copy(labels, n.Labels)
 	n.Labels, n.CreationTimestamp = labels, metav1.Now()
 
@@ -135,11 +179,17 @@ func useDefaults(c *kopsexec.Config) {
 func (a *appSetup) connect(c *kopsexec.Config) {
 	useDefaults(c)
 	c.Kube = a.apps.Client(a.t)
-	c.Machines = spy{c.Machines, func(call, id string) {
-		if call == "terminate" {
-			a.apps.Terminate(id)
-		}
-	}}
+}
+
+// appMachines tell the simulation of a termination at once. The booter deletes the Node only when it next looks.
+type appMachines struct {
+	cloudOperator
+	apps *workloadtest.Cluster
+}
+
+func (m appMachines) Terminate(ctx context.Context, id string) error {
+	m.apps.Terminate(id)
+	return m.cloudOperator.Terminate(ctx, id)
 }
 
 // pass runs the migration or its rollback in a new process, with every step approved. change may be nil.
@@ -160,7 +210,7 @@ func (a *appSetup) wantEnd(ended string, direction journal.Direction, change fun
 
 	result, progress := a.pass(direction, change)
 	if result.Ended != ended {
-		a.t.Fatalf("%s in %s: %s; want %s\n%s\n%s", result.Ended, result.StepID, result.Why, ended, a.describePods(a.t.Context()), progress)
+		a.t.Fatalf("%s in %s: %s; want %s\n%s%s\n%s", result.Ended, result.StepID, result.Why, ended, a.describePods(a.t.Context()), a.appCluster, progress)
 	}
 
 	return result, progress
