@@ -18,6 +18,9 @@ type observation struct {
 	// booting is true while a node is on its way.
 	booting bool
 
+	// replacedNext are the nodes that the roll has drained or drains, and whose replacement comes after their termination.
+	replacedNext []string
+
 	pods    map[podID]*observedPod
 	byOwner map[Ref][]*observedPod
 	// owners has the owners of each workload: during a rollout, a Deployment has several.
@@ -101,6 +104,9 @@ func (o *observation) addNodes(c Config, s roll.Snapshot) {
 					pool: pool, old: i.Outdated, new: !i.Outdated && !staysForNow, healthy: healthy,
 					cordoned: i.Node.Cordoned, drainedByRoll: i.Node.Draining, replacedLater: !i.Detached,
 				}
+				if i.Outdated && i.Node.Draining && !i.Detached {
+					o.replacedNext = append(o.replacedNext, i.Node.Name)
+				}
 			}
 		}
 	}
@@ -160,6 +166,23 @@ func (o *observation) countLive(owner Ref) (n int) {
 		}
 	}
 	return n
+}
+
+// replacesNodeWithout reports whether a node is about to be replaced that has no pod of an owner left, and so does not wait for it.
+func (o *observation) replacesNodeWithout(owner Ref) bool {
+	for _, name := range o.replacedNext {
+		hasPod := false
+		for _, p := range o.byOwner[owner] {
+			if p.node == name && p.isLive() {
+				hasPod = true
+			}
+		}
+
+		if !hasPod {
+			return true
+		}
+	}
+	return false
 }
 
 // isInPlace reports whether a pod still exists, and has not begun to terminate.

@@ -347,6 +347,11 @@ func (w *Watch) shortfallOf(a *account) shortfall {
 		}
 	}
 
+	// The pods of two nodes compete for the first replacement, so a pod may have to wait for that of the other node.
+	if o.replacesNodeWithout(a.Owner) {
+		s.nodeExpected = true
+	}
+
 	for _, p := range o.byOwner[a.Owner] {
 		if a.Surplus > 0 && a.settled[p.podID] && p.isLive() && !p.up && o.nodes[p.node].new {
 			s.nodeExpected = true // the pod that has taken the node will make up for the missing one
