@@ -125,7 +125,7 @@ func (w *workload) missingFrom(n *node) int {
 	return max(0, min(missing, w.evictedFrom[n]))
 }
 
-// countWithoutNode counts the pods that fit on no node, and those that a StatefulSet does not create before them.
+// countWithoutNode counts the pods that fit on no node. If there is one, those that have not been created yet would not fit either.
 func (w *workload) countWithoutNode() int {
 	count := 0
 	for _, p := range w.pods {
@@ -134,8 +134,8 @@ func (w *workload) countWithoutNode() int {
 		}
 	}
 
-	if w.Kind == StatefulSet && count > 0 {
-		count += max(0, w.Replicas-len(w.pods))
+	if count > 0 {
+		count += max(0, w.Replicas-len(w.activePods(nil)))
 	}
 
 	return count

@@ -9,10 +9,18 @@ import (
 
 // TestBenchRoll is a part of make bench RUN=Roll. Its times are virtual, so its bounds hold on any machine.
 func TestBenchRoll(t *testing.T) {
+	all := measureRolls(t,
+		benchRoll{workers: 300, shutdown: benchDrain, unwatched: true},
+		benchRoll{workers: smallestRoll, shutdown: benchDrain},
+		benchRoll{workers: 100, shutdown: benchDrain},
+		benchRoll{workers: 300, shutdown: benchDrain},
+	)
+	unwatched, bySize := all[0], all[1:]
+
 	var f rollFigures
-	for _, workers := range []int{smallestRoll, 100, 300} {
+	for i, workers := range []int{smallestRoll, 100, 300} {
 		smaller := f
-		f = measureRoll(t, benchRoll{workers: workers, shutdown: benchDrain})
+		f = bySize[i]
 
 		fmt.Printf("roll minutes-%d %.1f\n", workers, f.took.Minutes())
 		fmt.Printf("roll api-requests-per-node-%d %.1f\n", workers, f.apiRequests)
@@ -33,7 +41,6 @@ func TestBenchRoll(t *testing.T) {
 		t.Errorf("want at most 1.3 times the ideal schedule, and an estimate within 20 %%")
 	}
 
-	unwatched := measureRoll(t, benchRoll{workers: 300, shutdown: benchDrain, unwatched: true})
 	printWatchCost("", f, unwatched)
 	if f.took > unwatched.took*11/10 || f.mostInstances > unwatched.mostInstances {
 		t.Errorf("want the watch of workloads to add at most 10 %% to the time, and no instance")
@@ -42,13 +49,32 @@ func TestBenchRoll(t *testing.T) {
 
 // Pods that stop at once are the worst case for the watch: no part of their successors' start is hidden in the drain.
 func TestBenchRollOfPodsThatStopAtOnce(t *testing.T) {
-	watched := measureRoll(t, benchRoll{workers: 300})
-	unwatched := measureRoll(t, benchRoll{workers: 300, unwatched: true})
+	both := measureRolls(t, benchRoll{workers: 300}, benchRoll{workers: 300, unwatched: true})
+	watched, unwatched := both[0], both[1]
 
 	printWatchCost("stop-at-once-", watched, unwatched)
 	if watched.hasty > 0 || watched.mostInstances > unwatched.mostInstances {
 		t.Errorf("%d workers were terminated before their pods were back; want none, and no more instances", watched.hasty)
 	}
+}
+
+// measureRolls measures some variants in parallel.
+func measureRolls(t *testing.T, variants ...benchRoll) []rollFigures {
+	figures := make([]rollFigures, len(variants))
+
+	measured := t.Run("runs", func(t *testing.T) {
+		for i, variant := range variants {
+			t.Run(fmt.Sprintf("%+v", variant), func(t *testing.T) {
+				t.Parallel()
+				figures[i] = measureRoll(t, variant)
+			})
+		}
+	})
+	if !measured {
+		t.FailNow()
+	}
+
+	return figures
 }
 
 func printWatchCost(prefix string, watched, unwatched rollFigures) {

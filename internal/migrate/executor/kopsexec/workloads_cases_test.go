@@ -257,6 +257,7 @@ func killDuringDrain(t *testing.T, w workloadtest.Workload, proceed func(*appSet
 
 	for at := first + 2; at <= last; at += workloadKillStride {
 		t.Run(fmt.Sprint("point ", at-first), func(t *testing.T) {
+			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				a := setupWithApps(t, c)
 				a.runMortal(&killtest.Fuse{At: at})

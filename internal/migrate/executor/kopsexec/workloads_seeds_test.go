@@ -250,6 +250,7 @@ func (a *appSetup) checkWhole(key string, progress *trace) {
 func forEachSeed(t *testing.T, seeds int, test func(t *testing.T, seed int)) {
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { test(t, seed) })
 		})
 	}
