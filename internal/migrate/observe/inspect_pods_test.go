@@ -177,6 +177,17 @@ func TestWhatPodsRelyOnAndNewNodesWouldLack(t *testing.T) {
 		"one of two nodes": {
 			node: byHand, pod: selectsTeam, change: func(l *liveCluster) { l.addWorker("i-2") }, want: []string{"on 1 of 2 nodes", "every new node of the group gets it", keepLabel},
 		},
+		"a value for each node": {node: byHand, pod: requires(hasTeam), want: []string{"team=*", "on 1,001 of 1,001 nodes", "and 998 more", "an instance group of their own"}, change: func(l *liveCluster) {
+			for i := range 1000 {
+				name := fmt.Sprint("i-", i)
+				l.addWorker(name)
+				l.nodes[len(l.nodes)-1].Labels = map[string]string{"team": name}
+
+				pod := kubetest.RunningPod("shop", name, name, name, nil)
+				pod.Spec.Affinity = l.pods[0].Spec.Affinity
+				l.pods = append(l.pods, pod)
+			}
+		}},
 		"another value in the spec": {node: byHand, pod: selectsTeam, spec: "nodeLabels: {team: ads},", want: []string{"an instance group of their own"}},
 
 		"nobody selects the label":  {node: byHand, pod: "{}"},

@@ -25,6 +25,8 @@ type settingIndex struct {
 
 type settingID struct{ kind, group, key, value, effect string }
 
+func (id settingID) hasValue(value string) bool { return id.value == value || id.value == anyValue }
+
 func newSettingIndex(nodes nodesByInstance, groups map[string]cluster.Group, m audit.Manifest) *settingIndex {
 	x := &settingIndex{
 		nodes: map[string]*nodeSettings{}, groups: map[string][]*nodeSettings{}, fitsElsewhere: map[string]bool{},
@@ -134,7 +136,7 @@ func isPinned(p podSummary, n *nodeSettings) bool {
 
 // settings returns what the recorded pods rely on, sorted.
 func (x *settingIndex) settings() (all []audit.NodeSetting) {
-	for id, users := range x.users {
+	for id, users := range x.mergeValues() {
 		nodes := x.groups[id.group]
 		s := audit.NodeSetting{
 			Kind: id.kind, Group: id.group, Key: id.key, Value: id.value, Effect: id.effect,
@@ -163,36 +165,51 @@ func (x *settingIndex) settings() (all []audit.NodeSetting) {
 	return all
 }
 
+// anyValue stands for the values of a key of which the nodes of a group have several. No label or taint can have this value.
+const anyValue = "*"
+
+// mergeValues returns x.users with one entry for each key. There would be one for each node if pods need a label with a serial number.
+func (x *settingIndex) mergeValues() map[settingID]map[string]bool {
+	values := map[settingID]int{}
+	for id := range x.users {
+		id.value = anyValue
+		values[id]++
+	}
+
+	merged := map[settingID]map[string]bool{}
+	for id, users := range x.users {
+		ofKey := id
+		ofKey.value = anyValue
+		if values[ofKey] > 1 {
+			id = ofKey
+		}
+
+		if merged[id] == nil {
+			merged[id] = map[string]bool{}
+		}
+		maps.Copy(merged[id], users)
+	}
+
+	return merged
+}
+
 // obstacleTo says what to do if the spec of a group cannot keep a setting; empty if it can.
 func (x *settingIndex) obstacleTo(s audit.NodeSetting, g groupSpec) string {
 	const split = "give these nodes an instance group of their own, since "
 
+	_, hasLabelInSpec := g.labels[s.Key]
 	switch {
 	case s.Kind == audit.NodeName:
 		return "have these pods select a label of the instance group instead, such as kops.k8s.io/instancegroup=" + s.Group
 	case g.Karpenter:
 		return "put it into the template of Karpenter's NodePool"
-	case x.hasOtherValue(s, g):
+	case s.Value == anyValue, s.Kind == audit.NodeLabel && hasLabelInSpec:
 		return split + "other nodes of " + s.Group + " need another value of " + s.Key
 	case s.Kind == audit.NodeTaint && s.Nodes < s.GroupSize && !x.isToleratedByGroup(s):
 		return split + "other pods on " + s.Group + " do not tolerate the taint"
 	}
 
 	return ""
-}
-
-func (x *settingIndex) hasOtherValue(s audit.NodeSetting, g groupSpec) bool {
-	if _, isInSpec := g.labels[s.Key]; isInSpec && s.Kind == audit.NodeLabel {
-		return true
-	}
-
-	for id := range x.users {
-		if id.kind == s.Kind && id.group == s.Group && id.key == s.Key && id.value != s.Value {
-			return true
-		}
-	}
-
-	return false
 }
 
 func (x *settingIndex) isToleratedByGroup(s audit.NodeSetting) bool {

@@ -146,10 +146,10 @@ func (n *nodeSettings) writerOf(id settingID) (writer string, has bool) {
 	switch id.kind {
 	case audit.NodeLabel:
 		writer, has = n.addedLabels[id.key]
-		return writer, has && n.Labels[id.key] == id.value
+		return writer, has && id.hasValue(n.Labels[id.key])
 	case audit.NodeTaint:
 		return n.taintWriter, slices.ContainsFunc(n.addedTaints, func(t corev1.Taint) bool {
-			return t.Key == id.key && t.Value == id.value && string(t.Effect) == id.effect
+			return t.Key == id.key && id.hasValue(t.Value) && string(t.Effect) == id.effect
 		})
 	}
 
