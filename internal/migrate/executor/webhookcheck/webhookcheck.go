@@ -87,13 +87,8 @@ func read(ctx context.Context, env *step.Env, s plan.Planned) (workloads.Webhook
 	ctx, cancel := context.WithTimeout(ctx, observe.InspectTimeout)
 	defer cancel()
 
-	readSpec := func(ctx context.Context) (*cluster.Cluster, error) {
-		stored, err := observe.ReadStore(ctx, env.Store, env.Problem.Cluster)
-		if err != nil {
-			return nil, err
-		}
-
-		return stored.Spec, nil
+	readSpec := func(ctx context.Context) (*observe.Cluster, error) {
+		return observe.ReadStore(ctx, env.Store, env.Problem.Cluster)
 	}
 
 	return workloads.ReadWebhooks(ctx, typed.Reader{Client: env.Kube}, readSpec)

@@ -10,11 +10,14 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Cluster is what [Judge] needs to know.
 type Cluster struct {
+	// Spec and Fields are the same spec.
 	Spec           *cluster.Cluster
+	Fields         kops.Spec
 	Configurations []Configuration
 	// Namespaces has the labels of the namespaces that could be read.
 	Namespaces map[string]map[string]string
@@ -123,7 +126,7 @@ func (j judge) risksOfOutage(m *matcher) []risk {
 }
 
 func (j judge) risksToNewNode(m *matcher, ready []Pod) []risk {
-	if slices.ContainsFunc(ready, j.isReachableFromNewNode) {
+	if !j.needsCNIForServices() && slices.ContainsFunc(ready, j.isReachableFromNewNode) {
 		return nil
 	}
 

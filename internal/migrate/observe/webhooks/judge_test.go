@@ -93,6 +93,14 @@ func TestAWebhookBlocksOnlyIfTheDeadlockIsCertain(t *testing.T) {
 		newNode    = "blocks the control plane"
 	)
 	itself, network := newPods+except("kube-system"), newPods+except("policy")
+	onHostWith := func(spec string) func(*webhooks.Cluster) {
+		manifest, err := audit.ReadManifest([]byte("{kind: Cluster, spec: {" + spec + "}}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		return func(c *webhooks.Cluster) { c.Fields, c.Pods[enginePod].HostNetwork = manifest.Spec, true }
+	}
 	rule := func(fields string) string {
 		return `rules: [{apiGroups: [""], apiVersions: ["*"], ` + fields + "}]" + except("kube-system")
 	}
@@ -128,6 +136,8 @@ func TestAWebhookBlocksOnlyIfTheDeadlockIsCertain(t *testing.T) {
 		"the CNI has lost its pods":       {network, func(c *webhooks.Cluster) { c.Pods = c.Pods[:agentPod] }, newNode + systemPods},
 		"three control-plane nodes":       {network, threeControlPlaneNodes, "warns" + systemPods},
 		"its pod has the host's network":  {network, func(c *webhooks.Cluster) { c.Pods[enginePod].HostNetwork = true }, ""},
+		"only the CNI forwards Services":  {network, onHostWith("kubeProxy: {enabled: false}"), newNode + systemPods},
+		"the API server calls its pod":    {network, onHostWith("kubeProxy: {enabled: false}, metricsServer: {enabled: true}"), ""},
 		"pods have addresses of the VPC":  {network, func(c *webhooks.Cluster) { c.Spec.VPCPodNetwork = "Amazon VPC CNI" }, ""},
 		"the cloud routes to pods":        {network, func(c *webhooks.Cluster) { c.Spec.Networking = "kubenet" }, ""},
 		"pods have IPv6 addresses":        {network, func(c *webhooks.Cluster) { c.Pods[enginePod].IP = "2001:db8::7" }, ""},

@@ -94,6 +94,17 @@ func supportsNetwork(workload string) bool {
 	return slices.Contains(names, workload) || strings.HasSuffix(workload, "cloud-controller-manager")
 }
 
+// needsCNIForServices reports whether the API server calls a webhook at its Service's address, and only the CNI forwards that. kOps turns
+// kube-proxy off in a new cluster with Cilium. With aggregator routing, which kOps turns on for metrics-server
+// (v1.36.2:pkg/model/components/apiserver.go:169), the API server calls a pod itself.
+func (c Cluster) needsCNIForServices() bool {
+	spec := c.Fields.Cluster
+	routing := spec.At("kubeAPIServer", "enableAggregatorRouting")
+	callsPods := routing.IsTrue() || !routing.IsSet() && spec.At("metricsServer", "enabled").IsTrue()
+
+	return spec.At("kubeProxy", "enabled").IsFalse() && !callsPods
+}
+
 // isReachableFromNewNode reports whether a new control-plane node reaches a pod before it has a pod network. It does if the cloud routes
 // the pod's address, and the pod outlasts the old node.
 func (c Cluster) isReachableFromNewNode(p Pod) bool {

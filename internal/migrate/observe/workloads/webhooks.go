@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/webhooks"
 )
 
@@ -25,13 +26,13 @@ type Webhooks struct {
 }
 
 // ReadWebhooks checks the admission webhooks, and nothing else. It calls readSpec only if there is one that could be a risk.
-func ReadWebhooks(ctx context.Context, api API, readSpec func(context.Context) (*cluster.Cluster, error)) (Webhooks, error) {
+func ReadWebhooks(ctx context.Context, api API, readSpec func(context.Context) (*observe.Cluster, error)) (Webhooks, error) {
 	x, err := readWebhookIndex(ctx, api)
 	if err != nil || len(x.Configurations) == 0 {
 		return Webhooks{Skipped: x.skipped}, err
 	}
 
-	spec, err := readSpec(ctx)
+	stored, err := readSpec(ctx)
 	if err != nil {
 		return Webhooks{}, err
 	}
@@ -57,7 +58,7 @@ func ReadWebhooks(ctx context.Context, api API, readSpec func(context.Context) (
 		return skipIfDenied(err)
 	}
 
-	return x.judge(spec), nil
+	return x.judge(stored), nil
 }
 
 func skipIfDenied(err error) (Webhooks, error) {
@@ -175,8 +176,8 @@ func (x *webhookIndex) recordPod(p podSummary, role cluster.Role, budgets budget
 }
 
 // judge is called after all pods are recorded.
-func (x *webhookIndex) judge(spec *cluster.Cluster) Webhooks {
-	x.Spec = spec
+func (x *webhookIndex) judge(c *observe.Cluster) Webhooks {
+	x.Spec, x.Fields = c.Spec, c.Features.Spec
 	found, undecided := webhooks.Judge(x.Cluster)
 	if len(undecided) > 0 {
 		x.skipped = "the kubeconfig's user needs to list namespaces, by whose labels " + undecided[0] + " selects pods"

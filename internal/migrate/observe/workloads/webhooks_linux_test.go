@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/shell"
 	"github.com/muster-dev/muster/internal/testing/apitest"
@@ -100,7 +101,9 @@ func (a realAPI) awaitAdmitted(want string) {
 func (a realAPI) webhooks() []audit.Webhook {
 	a.Helper()
 	spec := &cluster.Cluster{Networking: "cilium", Groups: []cluster.Group{{Role: cluster.RoleControlPlane, MinSize: 1, MaxSize: 1}}}
-	result, err := workloads.ReadWebhooks(a.Context(), typed.Reader{Client: a.Typed}, func(context.Context) (*cluster.Cluster, error) { return spec, nil })
+	result, err := workloads.ReadWebhooks(a.Context(), typed.Reader{Client: a.Typed}, func(context.Context) (*observe.Cluster, error) {
+		return &observe.Cluster{Spec: spec}, nil
+	})
 	a.must(err)
 
 	return result.Found

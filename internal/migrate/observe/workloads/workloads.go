@@ -86,7 +86,7 @@ func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) err
 		return err
 	}
 
-	judged := hooks.judge(c.Spec)
+	judged := hooks.judge(c)
 	c.Inspection.Run.Webhooks = judged.Found
 	if judged.Skipped != "" {
 		c.AddSkippedCheck(audit.GapWebhooks, judged.Skipped)
