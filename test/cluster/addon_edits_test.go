@@ -14,7 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/addons"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/addondiff"
+	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 

@@ -12,14 +12,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/muster-dev/muster/internal/migrate/drift"
+	"github.com/muster-dev/muster/internal/migrate/change/drift"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/shown"
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
 	"github.com/muster-dev/muster/internal/migrate/imagepin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin/download"
-	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
-	"github.com/muster-dev/muster/internal/migrate/shown"
 	"github.com/muster-dev/muster/internal/shell"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )

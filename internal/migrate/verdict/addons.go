@@ -6,7 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/migrate/observe/liveaddons"
+	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 )
 
 const editsOfAddons = "the edits of add-ons in the cluster, which an update undoes"

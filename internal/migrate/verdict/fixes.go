@@ -13,11 +13,11 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/drift"
+	"github.com/muster-dev/muster/internal/migrate/change/drift"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/remedy"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/preview"
-	"github.com/muster-dev/muster/internal/migrate/remedy"
 )
 
 // addDrift reports the changes of some previews. For each that blocks and is not accepted, it looks for a fix that kOps confirms.

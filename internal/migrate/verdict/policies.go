@@ -7,9 +7,9 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
-	"github.com/muster-dev/muster/internal/migrate/preview"
 )
 
 // fullRoles returns the IAM roles whose inline policies would be too large together at some time during the migration. kOps checks only

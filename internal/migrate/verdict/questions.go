@@ -7,9 +7,9 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/drift"
-	"github.com/muster-dev/muster/internal/migrate/preview"
-	"github.com/muster-dev/muster/internal/migrate/remedy"
+	"github.com/muster-dev/muster/internal/migrate/change/drift"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/remedy"
 	"github.com/muster-dev/muster/internal/shell"
 )
 

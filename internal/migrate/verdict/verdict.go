@@ -18,13 +18,13 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/remedy"
+	"github.com/muster-dev/muster/internal/migrate/change/shown"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
-	"github.com/muster-dev/muster/internal/migrate/preview"
-	"github.com/muster-dev/muster/internal/migrate/remedy"
-	"github.com/muster-dev/muster/internal/migrate/shown"
 	"github.com/muster-dev/muster/internal/shell"
 )
 

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/change/shown"
 	"github.com/muster-dev/muster/internal/migrate/executor/dnscontroller"
 	"github.com/muster-dev/muster/internal/migrate/executor/endpointcheck"
 	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
@@ -24,7 +25,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll"
-	"github.com/muster-dev/muster/internal/migrate/shown"
 )
 
 // Config configures an executor.

@@ -11,15 +11,15 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/drift"
+	"github.com/muster-dev/muster/internal/migrate/change/drift"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/shown"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
-	"github.com/muster-dev/muster/internal/migrate/shown"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )

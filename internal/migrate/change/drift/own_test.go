@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
 )
 
 func TestWhatEveryMigrationChangesIsExpected(t *testing.T) {

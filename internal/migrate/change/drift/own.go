@@ -8,7 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
 )
 
 // Unexpected returns those changes of a migration's own preview that open, remove or reduce something, and that not every migration makes.

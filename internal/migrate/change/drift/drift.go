@@ -14,8 +14,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/addondiff"
-	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
 )
 
 // Cluster is what is known of a cluster apart from a preview.

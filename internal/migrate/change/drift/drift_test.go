@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
 )
 
 func TestChangesAreClassifiedAndHaveAnEdit(t *testing.T) {

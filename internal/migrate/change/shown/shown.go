@@ -15,8 +15,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/drift"
-	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/drift"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
 )
 
 // Record is what was shown. It is stored beside the run's journal. Values may be secret, so it has only their checksums.

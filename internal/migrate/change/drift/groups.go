@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
 )
 
 // With an NLB, kOps gives the additional security groups of the API's load balancer to every node that has an API server, too

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
 )
 
 // textEditWithCredentials is [judge.textEdit], but takes the replacement of [Cluster.Credentials] for harmless. Whatever else changes in the

@@ -10,7 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/addondiff"
+	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
 )
 
 // deletedRule is how kOps names a rule that it deletes on OpenStack. It leaves out the rule's direction and the group that it admits, and

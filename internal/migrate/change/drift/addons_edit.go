@@ -9,7 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/addondiff"
+	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 )
 
 // A section is the part of the spec from which kOps renders a container, or a ConfigMap.

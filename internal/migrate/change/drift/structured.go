@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
 )
 
 // hasSameValue reports whether a text is JSON or YAML, and has the same value after the update. normalize may be nil.

@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/addondiff"
+	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/drift"
-	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/drift"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
 )
 
 func changeOf(name string) drift.Change {

@@ -2,7 +2,7 @@ package drift
 
 import (
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
 )
 
 // OfNodeSettings returns a change for each setting that a person has made on nodes. No preview lists these: they go with the nodes.
