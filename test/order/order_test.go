@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/change/shown"
@@ -113,7 +114,7 @@ func (a *account) checkPreviews(pl plan.Plan) (refusal string) {
 	must(a.T, err)
 	must(a.T, seen.Observe(a.Context(), provider))
 	v := verdict.Verdict{Input: seen.Audit(), Plan: pl}
-	must(a.T, v.AskKops(a.Context(), seen, verdict.Preview{Store: a.store, Kops: a.kopsAfter, OldKops: a.kops135}, nil))
+	must(a.T, v.AskKops(a.Context(), seen, change.Options{Store: a.store, Kops: a.kopsAfter, OldKops: a.kops135}, nil))
 	found := v.Input.Inspection.Previews
 	for _, what := range found.NotChecked {
 		a.Errorf("not checked: %s", what)
@@ -123,7 +124,7 @@ func (a *account) checkPreviews(pl plan.Plan) (refusal string) {
 			a.Errorf("a false alarm: %s: %s", f.Subject, f.Observed)
 		}
 	}
-	a.shown = v.Shown
+	a.shown = v.Forecast.Shown
 	return found.Refusal + found.Objection
 }
 

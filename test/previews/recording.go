@@ -27,6 +27,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -189,7 +190,7 @@ func (r *Recording) Ask(ctx context.Context, migrating, old *kopsbin.Kops) (v ve
 	if len(v.Plan.Steps) == 0 {
 		return v, fmt.Errorf("there is no plan to preview: error %v, refusal %+v", v.PlanErr, v.Plan.Refused) //nolint:errorlint // it may be nil
 	}
-	err = v.AskKops(ctx, seen, verdict.Preview{Store: st, Kops: migrating, OldKops: old}, nil)
+	err = v.AskKops(ctx, seen, change.Options{Store: st, Kops: migrating, OldKops: old}, nil)
 	return v, err
 }
 

@@ -56,7 +56,7 @@ func wantNoFindingAboutAChange(t *testing.T, file string) {
 	for _, what := range found.NotChecked {
 		t.Errorf("not checked: %s", what)
 	}
-	if r.Refusal == "" && v.KopsPreview == nil {
+	if r.Refusal == "" && v.Forecast.Summary == nil {
 		t.Error("the verdict has no summary of the migration's preview")
 	}
 }

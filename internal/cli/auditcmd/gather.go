@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -70,7 +71,7 @@ func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepte
 }
 
 // preparePreview finds the binary that muster migrate would use, unless k is set. It downloads none.
-func (o auditOptions) preparePreview(ctx context.Context, s console.Streams, seen *observe.Cluster, k *kopsbin.Kops) (*verdict.Preview, error) {
+func (o auditOptions) preparePreview(ctx context.Context, s console.Streams, seen *observe.Cluster, k *kopsbin.Kops) (*change.Options, error) {
 	wanted := kops.MigrationRelease.VersionAfter(seen.Version)
 	if k == nil {
 		k = verdict.FindKops(ctx, kopsbin.Open, o.State, wanted, func(version string) bool { return kops.MigrationRelease.CanMigrate(version, seen.Version) })
@@ -79,7 +80,7 @@ func (o auditOptions) preparePreview(ctx context.Context, s console.Streams, see
 	}
 	st, err := o.Open(ctx, s)
 	noKops := fmt.Sprintf("this machine lacks kOps %s; pass it with --kops, or get it with: %s", wanted, o.Shell().Muster("migrate").Add("--dry-run --download-kops"))
-	return &verdict.Preview{Store: st, Kops: k, NoKops: noKops}, err
+	return &change.Options{Store: st, Kops: k, NoKops: noKops}, err
 }
 
 // contexts says whether the default kubeconfig is used. Output for programs depends on it only with --fail-on blocker.

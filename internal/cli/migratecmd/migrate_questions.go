@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/draft"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
@@ -38,7 +39,7 @@ func (m *migration) askOrRefuse(ctx context.Context, v verdict.Verdict) error {
 		return m.refuse(v)
 	}
 	fmt.Fprintf(m.s.Err, "\nMuster has %s about what an update would change. Nothing is changed until you confirm the plan.\n", humanize.Count(len(questions), "question"))
-	var kept []verdict.Question
+	var kept []change.Question
 	for i, q := range questions {
 		fmt.Fprintf(m.s.Err, "\nQUESTION %d OF %d\n", i+1, len(questions))
 		switch answer, err := question.Choose(ctx, m.s, "What shall Muster do?", printQuestion(m.s.Err, m.s.Width(), q)...); {
@@ -63,7 +64,7 @@ func (m *migration) askOrRefuse(ctx context.Context, v verdict.Verdict) error {
 }
 
 // keep makes the command go on with the edits and the lifecycle overrides of some questions.
-func (m *migration) keep(ctx context.Context, v verdict.Verdict, questions []verdict.Question) error {
+func (m *migration) keep(ctx context.Context, v verdict.Verdict, questions []change.Question) error {
 	edited, overrides, err := v.Keep(ctx, m.store, questions)
 	if err != nil {
 		return fmt.Errorf("edit a copy of the spec: %w; nothing was changed", err)
@@ -94,7 +95,7 @@ func (m *migration) describeAnswers(v verdict.Verdict) string {
 }
 
 // printQuestion prints the changes and what each answer does, and returns the answers.
-func printQuestion(w io.Writer, width int, q verdict.Question) (answers []string) {
+func printQuestion(w io.Writer, width int, q change.Question) (answers []string) {
 	offer := func(answer string, text ...string) {
 		console.PrintAdvice(w, width, fmt.Sprintf("%-*s", len(changeAnswer), answer), text...)
 		answers = append(answers, answer)

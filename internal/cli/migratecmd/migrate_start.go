@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -82,7 +83,7 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 // proposeOrAsk proposes the plan of a verdict, unless something blocks it. It returns [errAnswered] if the operator has answered for that.
 func (m *migration) proposeOrAsk(ctx context.Context, seen *observe.Cluster, v verdict.Verdict, runs int, missing []wantedKops) error {
 	if !v.CanStart() {
-		p := verdict.Preview{Store: m.store, Overrides: m.reader().LifecycleOverrides, Say: m.reporter(m.s).Say}
+		p := change.Options{Store: m.store, Overrides: m.reader().LifecycleOverrides, Say: m.reporter(m.s).Say}
 		if m.flags.KopsBefore != "" {
 			p.OldKops, _, _ = runner.BackendsOf(ctx).Kops(ctx, m.flags.KopsBefore, m.State) // a run reports a binary that does not work
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -133,10 +134,8 @@ func (r *Runner) previewWithKops(ctx context.Context) error {
 		r.upgrade.NotChecked = append(r.upgrade.NotChecked, "whether kOps accepts the spec, and what it changes: pass --kops")
 		return nil
 	}
-	p := verdict.Preview{Store: r.config.Store, Kops: r.kops, OldKops: r.oldKops, Overrides: r.reader().LifecycleOverrides, Say: r.reporter.Say}
-	if r.request.ReplaceCredentials {
-		p.NewCredentials = r.backends.Getenv
-	}
+	p := change.Options{Store: r.config.Store, Kops: r.kops, OldKops: r.oldKops, Overrides: r.reader().LifecycleOverrides, Say: r.reporter.Say}
+	p.NewCredentials = r.env.NewCredentials
 	r.reporter.Busy("running previews with kOps")
 	switch err := r.verdict.AskKops(ctx, r.stored, p, r.acceptances()); {
 	case r.request.DryRun && preview.IsDenied(err): // as with the read-only policy, which keeps kOps from the cluster's keys
@@ -148,9 +147,9 @@ func (r *Runner) previewWithKops(ctx context.Context) error {
 	}
 	r.setUpgrade()
 	if executor, runsKops := r.config.Executor.(*kopsexec.Executor); runsKops {
-		executor.HoldUpdatesTo(r.verdict.Shown)
+		executor.HoldUpdatesTo(r.verdict.Forecast.Shown)
 	}
-	if summary := r.verdict.KopsPreview; summary != nil {
+	if summary := r.verdict.Forecast.Summary; summary != nil {
 		r.upgrade.Expect = append(r.upgrade.Expect, summary.Expectations()...)
 	}
 	return nil

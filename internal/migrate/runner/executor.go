@@ -34,6 +34,9 @@ func (r *Runner) chooseExecutor(ctx context.Context) (err error) {
 		Run: runstate.RunID(file), Began: r.request.History.Began, AllowedChanges: o.Allow, Route: o.Route, Resolver: r.backends.Resolver,
 		Kops: r.kops, NoKops: r.noKops, OldKops: r.oldKops,
 	}
+	if r.request.ReplaceCredentials {
+		c.NewCredentials = r.backends.Getenv
+	}
 	if r.apiWorks || !isManual {
 		if c.Kube, err = r.kubeClient(); err != nil && !r.request.DryRun { // a dry run does not need the cluster's API
 			return err

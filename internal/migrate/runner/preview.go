@@ -34,7 +34,7 @@ func (r *Runner) Preview(ctx context.Context, shadow bool) (Preview, error) {
 	}
 	p := Preview{Preview: steps, Upgrade: r.upgrade, Denied: r.denied}
 	if r.verdict != nil {
-		p.Kops = r.verdict.KopsPreview
+		p.Kops = r.verdict.Forecast.Summary
 	}
 	p.Missing, p.Refused = append(p.Missing, r.missing...), cmp.Or(p.Refused, r.refused)
 	return p, nil

@@ -2,63 +2,90 @@ package verdict
 
 import (
 	"context"
-	"errors"
+	"slices"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/change/preview"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// Preview is what kOps's previews of a plan need.
-type Preview struct {
-	Store store.Store
-	// Kops is the binary that would migrate. If it is nil, NoKops says why, and the verdict is unknown.
-	Kops   *kopsbin.Kops
-	NoKops string
-	// OldKops is the binary that a rollback would use; nil if there is none. Unless it has the very version that last updated the
-	// cluster, that one is looked for on this machine.
-	OldKops *kopsbin.Kops
-	// Overrides are the operator's lifecycle overrides.
-	Overrides string
-	// NewCredentials looks up the environment variables whose credentials the operator wants kOps to copy into the cluster. If it is nil, the
-	// operator has not asked for that.
-	NewCredentials func(variable string) string
-	// Say is called with a line before each trial of some fixes. It may be nil.
-	Say func(line string)
-}
-
-// AskKops has kOps preview the plan, as a run needs before its first step, and adds what that shows to the verdict. It fails if kOps
-// could not make a preview, unless Terraform applies the plan: generating its files reads less of the cloud.
-func (v *Verdict) AskKops(ctx context.Context, seen *observe.Cluster, p Preview, accepted []audit.Acceptance) error {
-	r := v.newReview(seen, p, accepted)
-	r.found.KopsBinary, r.found.KopsVersion = p.Kops.Path, p.Kops.Version
-	err := r.run(ctx)
-	switch refused, isRefused := errors.AsType[*preview.RefusedError](err); {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case isRefused:
-		r.found.Refusal = refused.Reason
-	case err != nil && v.Plan.Problem.Via == plan.Terraform:
-		r.found.NotChecked = append(r.found.NotChecked, err.Error())
-	case err != nil:
+// AskKops adds the result of [change.ReviewPlan] to the verdict, and fails if that does.
+func (v *Verdict) AskKops(ctx context.Context, seen *observe.Cluster, o change.Options, accepted []audit.Acceptance) error {
+	m, done, err := v.openMigration(seen, o, accepted)
+	if err != nil {
 		return err
 	}
-	v.Input.Inspection.Previews, v.KopsPreview, v.Shown = r.found, r.summary, r.shown
-	v.blockers, v.editor = r.blockers, r.editor
+	defer done()
+
+	forecast, err := change.ReviewPlan(ctx, m)
+	if err != nil {
+		return err
+	}
+	v.Forecast, v.Input.Inspection.Previews = forecast, forecast.Found
 	v.audit(seen, accepted)
 	return nil
 }
 
 // askKopsIfPossible is [Verdict.AskKops] for an audit, in which a preview that cannot be made leaves the verdict unknown.
-func (v *Verdict) askKopsIfPossible(ctx context.Context, seen *observe.Cluster, p Preview, accepted []audit.Acceptance) {
-	if p.Kops == nil {
-		v.Input.Plan.Undecided = "whether kOps accepts the plan: " + p.NoKops
-	} else if err := v.AskKops(ctx, seen, p, accepted); err != nil {
+func (v *Verdict) askKopsIfPossible(ctx context.Context, seen *observe.Cluster, o change.Options, accepted []audit.Acceptance) {
+	if o.Kops == nil {
+		v.Input.Plan.Undecided = "whether kOps accepts the plan: " + o.NoKops
+	} else if err := v.AskKops(ctx, seen, o, accepted); err != nil {
 		v.Input.Plan.Undecided = humanize.FirstLine(err)
 	}
 	v.audit(seen, accepted)
+}
+
+// AddDriftOfFixes adds what an update would undo to a verdict with a blocker whose fix runs one, so that the operator sees it before
+// that fix. o.Kops is not needed. It adds nothing if kOps cannot tell, and [Verdict.AskKops] then says why once the blockers are gone.
+func (v *Verdict) AddDriftOfFixes(ctx context.Context, seen *observe.Cluster, o change.Options, accepted []audit.Acceptance) {
+	if v.Problem.Via != plan.Kops || seen.Cloud == nil || !slices.ContainsFunc(v.Blockers, audit.Finding.FixRunsAnUpdate) {
+		return
+	}
+	m, done, err := v.openMigration(seen, o, accepted)
+	if err != nil {
+		return
+	}
+	defer done()
+
+	if drift, ok := change.ReviewToday(ctx, m); ok { // a refusal of the spec is likely one of the blockers
+		v.Input.Inspection.Previews.Drift = drift
+		v.audit(seen, accepted)
+	}
+}
+
+// openMigration returns the verdict's plan for a review, with the cluster's API if a context leads to it. The caller calls done.
+func (v *Verdict) openMigration(seen *observe.Cluster, o change.Options, accepted []audit.Acceptance) (_ change.Migration, done func(), _ error) {
+	m := change.Migration{Options: o, Plan: v.Plan, Seen: seen, Input: v.Input, Accepted: accepted}
+	m.FindKops = func(ctx context.Context, wanted string) *kopsbin.Kops {
+		return FindKops(ctx, kopsbin.Open, o.Store.URL(), wanted, func(version string) bool { return version == wanted })
+	}
+	if !v.API.Verified || v.API.Err != nil { // which the audit reports
+		return m, func() {}, nil
+	}
+
+	client, err := kube.Open(v.API.Config)
+	if err != nil {
+		return m, nil, err
+	}
+	m.API = client
+	return m, client.Close, nil
+}
+
+// Questions returns the blockers as questions. It returns none unless answers can end all of them.
+func (v Verdict) Questions() []change.Question {
+	if len(v.Unread) > 0 || v.Report.ByHand || v.Report.Run != nil {
+		return nil
+	}
+	return v.Forecast.Questions(v.Blockers, v.Input.Shell())
+}
+
+// Keep is [change.Forecast.Keep] for the verdict's cluster.
+func (v Verdict) Keep(ctx context.Context, st store.Store, questions []change.Question) (edited store.Store, overrides string, err error) {
+	return v.Forecast.Keep(ctx, st, v.Input.Spec.Name, questions)
 }

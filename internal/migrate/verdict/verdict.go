@@ -1,8 +1,8 @@
 // Package verdict decides whether the migration of a cluster can start. muster migrate, the audit, the plan, the fleet and the
 // web page all take the answer from here.
 //
-// It has no rules of its own, prints nothing and changes nothing: it gathers the input of packages audit and plan, and tells
-// each what the other has found.
+// It has no rules of its own, prints nothing and changes nothing: it gathers the input of packages audit, plan and change, and
+// tells each what the others have found.
 package verdict
 
 import (
@@ -18,10 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/migrate/change/preview"
-	"github.com/muster-dev/muster/internal/migrate/change/remedy"
-	"github.com/muster-dev/muster/internal/migrate/change/shown"
-	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
@@ -43,7 +40,7 @@ type Options struct {
 	// NoProbes skips the DNS lookups and TLS handshakes from this machine.
 	NoProbes bool
 	// Preview, if set, has kOps check a plan against which nothing else is known. A run does that itself.
-	Preview *Preview
+	Preview *change.Options
 	// Amend, if set, changes the audit's input before it is evaluated.
 	Amend func(*audit.Input) error
 	// Find replaces [plan.Find].
@@ -74,14 +71,10 @@ type Verdict struct {
 	// ExportLacksKops is set if that context does not work, and this machine has no kOps that can export another.
 	ExportLacksKops bool
 
-	// KopsPreview and Shown are nil unless [Verdict.AskKops] had a plan via kOps previewed. A run holds its updates to Shown.
-	KopsPreview *preview.Summary
-	Shown       *shown.Record
+	// Forecast is zero unless [Verdict.AskKops] has had the plan previewed.
+	Forecast change.Forecast
 
 	ask plan.Options
-	// blockers are the changes of kOps's previews that block, with their fixes, and editor is the kOps that has tried the edits.
-	blockers []*remedy.Blocker
-	editor   *kopsbin.Kops
 }
 
 // CanStart reports whether there is a plan with steps that Muster can run, and nothing is known or could be hidden that forbids running it.

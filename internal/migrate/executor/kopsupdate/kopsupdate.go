@@ -19,11 +19,10 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
+	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/imagepin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -79,13 +78,10 @@ func (u Update) previewAndApply(ctx context.Context, logf func(string)) error {
 // Previewed is an update with its preview.
 type Previewed struct {
 	Update
-	preview.Result
-	// Changes are those of Result.
-	Changes []drift.Change
+	change.Answer
 
-	seen    step.Snapshot
-	request preview.Request
-	addons  []addondiff.Addon
+	seen     step.Snapshot
+	reviewer *change.Reviewer
 	// wasPending reports whether an update before the run would have made the same change. It is nil except in a rollback.
 	wasPending func(drift.Change) bool
 }
@@ -102,25 +98,30 @@ func (u Update) Preview(ctx context.Context, edits preview.Edits, logf func(stri
 	if p.seen, err = u.Env.ObserveCloud(ctx); err != nil {
 		return p, err
 	}
-	edits.Images = imagepin.Images(p.seen.Spec, p.seen.Cloud)
-	p.request = preview.Request{
-		Store: u.Env.Store, Cluster: u.Env.Problem.Cluster, Edits: edits,
-		Update: plan.Update{Downgrade: u.Downgrade, Overrides: u.Env.Shell.LifecycleOverrides},
-	}
-	if p.request.MayLackDigest, err = mayLackDigest(ctx, u.Env); err != nil {
+	if p.reviewer, err = u.newReviewer(ctx, p.seen, logf); err != nil {
 		return p, err
 	}
+
 	logf("previewing the update with kOps " + u.Kops.Version)
-	if p.Result, err = preview.Run(ctx, u.Kops, p.request); err != nil {
-		return p, fmt.Errorf("kOps's preview of the update failed: %w%s", err, channelAdvice(err))
+	p.Answer, err = p.reviewer.Review(ctx, change.Update{Kops: u.Kops, Edits: edits, Downgrade: u.Downgrade})
+	if err != nil {
+		return p, explainFailedReview(err)
 	}
-	if p.addons, err = p.readAddons(ctx, logf); err != nil {
-		return p, err
-	}
-	if p.Changes = p.cluster().Changes(p.Result); u.Rollback {
+
+	if u.Rollback {
 		err = p.keepWhatTheMigrationHasKept(ctx)
 	}
 	return p, err
+}
+
+func explainFailedReview(err error) error {
+	if _, ofKops := errors.AsType[*change.PreviewError](err); ofKops {
+		return fmt.Errorf("kOps's preview of the update failed: %w%s", err, channelAdvice(err))
+	}
+	if unread, ofAddons := errors.AsType[*change.AddonError](err); ofAddons {
+		return fmt.Errorf("nothing was updated, because it is unknown whether that would undo an edit of an add-on: %w", unread.Err)
+	}
+	return err
 }
 
 // channelAdvice says how to go on if kOps's channel has begun to require a newer version during the run
@@ -151,7 +152,7 @@ func (p Previewed) Apply(ctx context.Context, logf func(string)) error {
 
 func (p Previewed) apply(ctx context.Context, logf func(string)) error {
 	p.logPendingChanges(logf)
-	_, err := p.run(ctx, p.Args(), func(image string) bool { return p.request.MayLackDigest(image) || slices.Contains(p.Undigested, image) }, logf)
+	_, err := p.run(ctx, p.Args(), p.reviewer.MayLackDigest, logf)
 	return err
 }
 
@@ -162,12 +163,12 @@ func (p Previewed) applyUrgently(ctx context.Context, logf func(string)) error {
 	if err != nil {
 		logf("the API is down, so the update runs although its changes could not be checked: " + humanize.Line(err.Error()))
 	}
-	for _, change := range unseen {
-		if change.CanBeKept() {
-			p.Skips = lists.Union(p.Skips, []string{change.Resource.Type})
-			logf("the API is down, so the update goes on without this change that you were not shown: " + change.String())
+	for _, c := range unseen {
+		if c.CanBeKept() {
+			p.Skips = lists.Union(p.Skips, []string{c.Resource.Type})
+			logf("the API is down, so the update goes on without this change that you were not shown: " + c.String())
 		} else {
-			logf("the API is down, so the update goes on although you were not shown this change: " + change.String())
+			logf("the API is down, so the update goes on although you were not shown this change: " + c.String())
 		}
 	}
 	err = p.apply(ctx, logf)

@@ -8,10 +8,9 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
+	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
 	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
@@ -66,8 +65,8 @@ func (p Previewed) Check(ctx context.Context, logf func(string)) error {
 	if refused := slices.DeleteFunc(slices.Clone(unseen), isAllowed); len(refused) > 0 {
 		return p.unseenError(ctx, record, refused, logf)
 	}
-	for _, change := range unseen {
-		logf("allowed with --allow-change: " + change.String())
+	for _, c := range unseen {
+		logf("allowed with --allow-change: " + c.String())
 	}
 	if record != nil && record.Add(p.Changes, p.Undigested) {
 		return Remember(ctx, p.Env, record)
@@ -77,52 +76,53 @@ func (p Previewed) Check(ctx context.Context, logf func(string)) error {
 
 // checkOverrides refuses a lifecycle override that was added since the run began, and that would leave out a part of the migration.
 func (p Previewed) checkOverrides(record *shown.Record) error {
-	for _, task := range kops.LeftAlone(p.Env.Shell.LifecycleOverrides) {
-		if p.needs(record, task) && !slices.Contains(kops.LeftAlone(p.seen.Features.Spec.LifecycleOverrides()), task) {
-			return fmt.Errorf("nothing was updated, because the migration has to change resources of the type %s; resume with --lifecycle-overrides %s",
-				task, kops.MergeOverrides(p.Env.Shell.LifecycleOverrides, task+"=Sync"))
-		}
+	task, without, found := change.LeftOut(p.seen.Features.Spec, p.Env.Shell.LifecycleOverrides, p.needed(record))
+	if found {
+		return fmt.Errorf("nothing was updated, because the migration has to change resources of the type %s; resume with --lifecycle-overrides %s", task, without)
 	}
 	return nil
 }
 
-// needs reports whether the run depends on kOps to change resources of a type.
-func (u Update) needs(record *shown.Record, task string) bool {
-	return record != nil && !u.Rollback && slices.Contains(record.Needed, task)
+// needed returns the types of resources that the run depends on kOps to change.
+func (u Update) needed(record *shown.Record) []string {
+	if record == nil || u.Rollback {
+		return nil
+	}
+	return record.Needed
 }
 
-// compare returns the changes of the preview that the operator has not seen. Without a record, those are the ones that are known to
-// be harmful, and no part of any migration.
+// compare returns the changes of the preview that the operator has not seen. record is nil for a run that has none.
 func (p Previewed) compare(ctx context.Context) (record *shown.Record, unseen []drift.Change, err error) {
-	switch record, err = readRecord(ctx, p.Env); {
-	case err != nil:
+	record, err = readRecord(ctx, p.Env)
+	if err != nil {
 		return nil, nil, err
-	case record == nil:
-		return nil, p.cluster().Unexpected(p.Result), nil
 	}
-	return record, record.Unseen(p.Changes, p.precision(record)), nil
+	return record, p.Unseen(record, p.precision(record)), nil
 }
 
-func (p Previewed) cluster() drift.Cluster {
-	return drift.Cluster{Name: p.seen.Spec.Name, Spec: p.seen.Features.Spec, Cloud: p.seen.Cloud, Addons: p.addons}
-}
+// newReviewer returns the reviewer of the update. A run that has begun without the permission to read the add-ons, as those of earlier
+// releases may, goes on without them. So does a rollback while the API is down.
+func (u Update) newReviewer(ctx context.Context, seen step.Snapshot, logf func(string)) (*change.Reviewer, error) {
+	mayLack, err := mayLackDigest(ctx, u.Env)
+	if err != nil {
+		return nil, err
+	}
 
-// readAddons reads the objects of the add-ons, if the update changes any. A run that has begun without the permission for that, as those of
-// earlier releases may, goes on. So does a rollback while the API is down.
-func (p Previewed) readAddons(ctx context.Context, logf func(string)) ([]addondiff.Addon, error) {
-	name := p.Env.Problem.Cluster
-	if p.Env.Kube == nil || p.Channel(name) == nil {
-		return nil, nil
+	r := &change.Reviewer{
+		Seen: seen.Cluster, Store: u.Env.Store, Spec: seen.Spec, Features: seen.Features.Spec,
+		Overrides: u.Env.Shell.LifecycleOverrides, NewCredentials: u.Env.NewCredentials, MayLackDigest: mayLack,
 	}
-	all, err := liveaddons.Read(ctx, typed.Reader{Client: p.Env.Kube}, p.Env.Store, name)
-	switch {
-	case err == nil:
-		return all, nil
-	case liveaddons.IsDenied(err), p.IsUrgent(ctx):
-		logf("not checked: whether the update undoes an edit of an add-on: " + humanize.Line(err.Error()))
-		return nil, nil
+	if u.Env.Kube != nil {
+		r.API = typed.Reader{Client: u.Env.Kube}
 	}
-	return nil, fmt.Errorf("nothing was updated, because it is unknown whether that would undo an edit of an add-on: %w", err)
+	r.SkipAddons = func(ctx context.Context, cause error) bool {
+		skips := liveaddons.IsDenied(cause) || u.IsUrgent(ctx)
+		if skips {
+			logf("not checked: whether the update undoes an edit of an add-on: " + humanize.Line(cause.Error()))
+		}
+		return skips
+	}
+	return r, nil
 }
 
 // Pending returns the changes of the preview, except those that an earlier update of the run has failed to make, and in a rollback those
@@ -155,8 +155,8 @@ func (u Update) precision(record *shown.Record) shown.Precision {
 	switch {
 	case !u.Env.OnAWS(), // where kOps creates the machines itself, and lists those that are outdated
 		slices.ContainsFunc(steps, plan.StepID.CreatesLoadBalancer), u.Env.Problem.ManagesFloatingIPs(), // whose addresses did not exist
-		slices.ContainsFunc(afterFirstUpdate, changesBoot), // by way of hybrid
-		!slices.Contains(record.Kops, u.Kops.Version):      // the operator has chosen another patch
+		slices.ContainsFunc(afterFirstUpdate, changesBoot),             // by way of hybrid
+		record != nil && !slices.Contains(record.Kops, u.Kops.Version): // the operator has chosen another patch
 		return shown.AnyBootContents
 	}
 	return shown.Exact
@@ -191,13 +191,11 @@ func (p Previewed) unseenError(ctx context.Context, record *shown.Record, change
 // tryOverrides returns the lifecycle overrides that leave the resources of some changes alone, and whether a preview with them has none
 // of those changes.
 func (p Previewed) tryOverrides(ctx context.Context, record *shown.Record, changes []drift.Change, logf func(string)) (overrides string, works bool) {
-	if slices.ContainsFunc(changes, func(c drift.Change) bool { return !c.CanBeKept() || p.needs(record, c.Resource.Type) }) {
+	overrides, ok := p.reviewer.OverridesFor(changes, p.needed(record))
+	if !ok {
 		return "", false
 	}
-	overrides = kops.MergeOverrides(p.Env.Shell.LifecycleOverrides, kops.LeaveAlone(lists.Map(changes, func(c drift.Change) string { return c.Resource.Type })...))
+
 	logf("trying --lifecycle-overrides " + overrides + " in a preview")
-	request := p.request
-	request.Update.Overrides = overrides
-	tried, err := preview.Run(ctx, p.Kops, request)
-	return overrides, err == nil && !slices.ContainsFunc(p.cluster().Changes(tried), func(c drift.Change) bool { return slices.ContainsFunc(changes, c.HasSameSubject) })
+	return overrides, p.reviewer.Prevents(ctx, p.Answer, overrides, changes)
 }

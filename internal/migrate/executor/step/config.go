@@ -102,6 +102,8 @@ type Config struct {
 	Run string
 	// AllowedChanges are the resources, as TYPE/NAME, that an update may change although the operator was not shown that.
 	AllowedChanges []string
+	// NewCredentials looks up the credentials that the operator wants kOps to copy into the cluster; nil if none.
+	NewCredentials func(variable string) string
 	// Began is when the run was first started; zero if that is now.
 	Began time.Time
 	// Machines and Infrastructure change AWS. Both nil on other clouds, where kOps replaces machines.

@@ -5,7 +5,7 @@ import "time"
 // The planning figures for replacing one worker.
 const (
 	Boot  = 3 * time.Minute // from the launch until the node is available
-	Drain = time.Minute // from the first eviction until the evicted pods have stopped, and their successors are ready
+	Drain = time.Minute     // from the first eviction until the evicted pods have stopped, and their successors are ready
 	// overhead is cluster validation and the delays around a drain.
 	overhead = 25 * time.Second
 

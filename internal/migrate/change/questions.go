@@ -1,4 +1,4 @@
-package verdict
+package change
 
 import (
 	"context"
@@ -41,35 +41,47 @@ func (q Question) hasSameAnswers(other Question) bool {
 	return !q.Save.IsZero() && q.Save == other.Save
 }
 
-// Questions returns the blockers as questions. It returns none unless answers can end all of them.
-func (v Verdict) Questions() (all []Question) {
-	if len(v.Unread) > 0 || v.Report.ByHand || v.Report.Run != nil {
-		return nil
-	}
-	for _, f := range v.Blockers {
-		q := Question{Findings: []audit.Finding{f}, CanChange: true}
-		if b, ok := lists.Find(v.blockers, func(b *remedy.Blocker) bool { return b.Checksum() == f.Values }); ok {
-			q.fix, q.Remarks, q.CanChange = b.Fix, describeFailures(b), !b.IsImpossible()
-			q.Save = b.SaveCommand(v.Input.Shell())
-			if b.NodeSetting != nil {
-				q.Remarks = append(q.Remarks, describeLoss(b.Change)...)
-			}
-		}
-		switch i := slices.IndexFunc(all, q.hasSameAnswers); {
-		case !f.IsChoice, !q.CanKeep() && !q.CanChange:
+// Questions returns the audit's blockers as questions. It returns none unless answers can end all of them.
+func (f Forecast) Questions(blockers []audit.Finding, t shell.Target) (all []Question) {
+	for _, finding := range blockers {
+		q := f.questionAbout(finding, t)
+		hasAnAnswer := q.CanKeep() || q.CanChange
+		if !finding.IsChoice || !hasAnAnswer {
 			return nil
-		case i >= 0:
-			all[i].Findings, all[i].Remarks = append(all[i].Findings, f), lists.Union(all[i].Remarks, q.Remarks)
-			all[i].CanChange = all[i].CanChange && q.CanChange
-			continue
-		case q.CanKeep() && q.fix.Edit != nil:
-			q.Edit = q.fix.Edit.Command(v.Input.Shell())
-		case q.CanKeep():
-			q.LeaveAlone = q.fix.LeaveAlone
 		}
-		all = append(all, q)
+
+		i := slices.IndexFunc(all, q.hasSameAnswers)
+		if i < 0 {
+			all = append(all, q)
+			continue
+		}
+		all[i].Findings = append(all[i].Findings, finding)
+		all[i].Remarks = lists.Union(all[i].Remarks, q.Remarks)
+		all[i].CanChange = all[i].CanChange && q.CanChange
 	}
 	return all
+}
+
+func (f Forecast) questionAbout(finding audit.Finding, t shell.Target) Question {
+	q := Question{Findings: []audit.Finding{finding}, CanChange: true}
+	b, isChange := lists.Find(f.blockers, func(b *remedy.Blocker) bool { return b.Checksum() == finding.Values })
+	if !isChange {
+		return q
+	}
+
+	q.fix, q.Remarks, q.CanChange, q.Save = b.Fix, describeFailures(b), !b.IsImpossible(), b.SaveCommand(t)
+	if b.NodeSetting != nil {
+		q.Remarks = append(q.Remarks, describeLoss(b.Change)...)
+	}
+
+	switch {
+	case b.Fix == nil:
+	case b.Fix.Edit != nil:
+		q.Edit = b.Fix.Edit.Command(t)
+	default:
+		q.LeaveAlone = b.Fix.LeaveAlone
+	}
+	return q
 }
 
 // describeLoss returns the remarks about a setting of nodes.
@@ -81,12 +93,13 @@ func describeLoss(c drift.Change) (sentences []string) {
 	return append(sentences, consequenceOf(c))
 }
 
-// Keep returns what keeps today's state for some of the verdict's questions: a draft of the state store with their edits, and their
+// Keep returns what keeps today's state for some of the forecast's questions: a draft of the state store with their edits, and their
 // lifecycle overrides. It changes nothing.
-func (v Verdict) Keep(ctx context.Context, st store.Store, questions []Question) (edited store.Store, overrides string, err error) {
+func (f Forecast) Keep(ctx context.Context, st store.Store, cluster string, questions []Question) (edited store.Store, overrides string, err error) {
 	fixes := lists.Map(questions, func(q Question) remedy.Fix { return *q.fix })
 	for _, args := range editsOf(fixes) {
-		if st, err = preview.Edit(ctx, v.editor, st, v.Input.Spec.Name, args); err != nil {
+		st, err = preview.Edit(ctx, f.editor, st, cluster, args)
+		if err != nil {
 			return nil, "", err
 		}
 	}

@@ -1,4 +1,4 @@
-package verdict
+package change
 
 import (
 	"strings"
@@ -20,12 +20,15 @@ func TestARoleNeedsRoomForTheTemporaryPolicy(t *testing.T) {
 				Name: "nodes.lyra.k8s.local", Roles: []cluster.Role{cluster.RoleNode}, Kind: cloud.KindPolicy, Policies: map[string]string{"kops": policy, "additional": policy},
 			}},
 		}
-		r := review{seen: &observe.Cluster{Spec: &cluster.Cluster{Name: "lyra.k8s.local"}, Cloud: seen}, plan: plan.Plan{Problem: plan.Problem{From: cluster.Gossip}}}
-		r.in.Spec, r.in.Cloud = r.seen.Spec, seen
+		c := &observe.Cluster{Spec: &cluster.Cluster{Name: "lyra.k8s.local"}, Cloud: seen}
+		r := planReview{
+			Migration: Migration{Seen: c, Plan: plan.Plan{Problem: plan.Problem{From: cluster.Gossip}}},
+			reviewer:  &Reviewer{Seen: c, Spec: c.Spec},
+		}
 		if full := r.fullRoles(preview.Result{}); len(full) > 0 {
 			t.Errorf("without a temporary policy: %+v", full)
 		}
-		r.plan.Steps = []plan.Planned{{ID: plan.StepAddPolicy}}
+		r.Plan.Steps = []plan.Planned{{ID: plan.StepAddPolicy}}
 		if full := r.fullRoles(preview.Result{}); (len(full) > 0) != isFull {
 			t.Errorf("two policies of %d characters: %+v", size, full)
 		}

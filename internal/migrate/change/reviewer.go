@@ -1,0 +1,170 @@
+package change
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/cluster/unapplied"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
+	"github.com/muster-dev/muster/internal/migrate/change/drift"
+	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
+	"github.com/muster-dev/muster/internal/migrate/change/preview"
+	"github.com/muster-dev/muster/internal/migrate/imagepin"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// A Reviewer says what updates would change in one cluster, as it was observed. It is not safe for concurrent use.
+type Reviewer struct {
+	// Seen is the cluster. Required.
+	Seen *observe.Cluster
+	// Store is its state store, or a draft of that. Spec and Features are the spec in it. All three are required.
+	Store    store.Store
+	Spec     *cluster.Cluster
+	Features kops.Spec
+	// Unapplied are the operator's edits of the spec that no update has applied. Default none.
+	Unapplied []unapplied.Change
+
+	// API is the cluster's API. If it is nil, add-ons are not compared.
+	API liveaddons.API
+	// SkipAddons is called if the add-ons cannot be read, and reports whether to go on without them. Default: the review fails.
+	SkipAddons func(ctx context.Context, cause error) bool
+
+	// Overrides are the lifecycle overrides of every update.
+	Overrides string
+	// NewCredentials looks up the environment variables whose credentials the operator wants kOps to copy into the cluster. If it is nil,
+	// the operator has not asked for that.
+	NewCredentials func(variable string) string
+	// MayLackDigest reports of an image whether kOps may fail to look up its digest. Default: those that have none in the state store.
+	// Each preview adds the images for which that has failed.
+	MayLackDigest func(image string) bool
+
+	addons         []addondiff.Addon
+	credentials    []kops.CredentialChange
+	hasAddons      bool
+	hasCredentials bool
+}
+
+// An Update is one run of kops update cluster, for all instance groups.
+type Update struct {
+	Kops *kopsbin.Kops
+	// Edits are made to a copy of the spec first. The reviewer adds the pins of the groups' images.
+	Edits preview.Edits
+	// Downgrade means that Kops is older than the kOps that last updated the cluster.
+	Downgrade bool
+}
+
+// An Answer is what an update would change. The zero value is that of an update that changes nothing.
+type Answer struct {
+	preview.Result
+	// Changes are the differences of Result that kOps would apply, and the edits of add-ons that would be lost.
+	Changes []drift.Change
+
+	update  Update
+	cluster drift.Cluster
+}
+
+// Unexpected returns the changes that are known to be harmful, and that are no part of any migration.
+func (a Answer) Unexpected() []drift.Change { return a.cluster.Unexpected(a.Result) }
+
+// A PreviewError reports that kOps has made no preview. Its cause is a [*preview.RefusedError] if kOps refuses the spec.
+type PreviewError struct{ Err error }
+
+func (e *PreviewError) Error() string { return e.Err.Error() }
+
+func (e *PreviewError) Unwrap() error { return e.Err }
+
+// Review returns what an update would change.
+func (r *Reviewer) Review(ctx context.Context, u Update) (Answer, error) {
+	request, err := r.newRequest(ctx, u)
+	if err != nil {
+		return Answer{}, err
+	}
+	result, err := preview.Run(ctx, u.Kops, request)
+	if err != nil {
+		return Answer{}, &PreviewError{err}
+	}
+	r.MayLackDigest = func(image string) bool {
+		return request.MayLackDigest(image) || slices.Contains(result.Undigested, image)
+	}
+
+	if changesAddons := result.Channel(r.Spec.Name) != nil; changesAddons {
+		if err := r.readAddons(ctx); err != nil {
+			return Answer{}, err
+		}
+	}
+	if err := r.readCredentials(ctx); err != nil {
+		return Answer{}, err
+	}
+
+	c := r.cluster()
+	return Answer{Result: result, Changes: c.Changes(result), update: u, cluster: c}, nil
+}
+
+// newRequest asks for the preview of an update.
+func (r *Reviewer) newRequest(ctx context.Context, u Update) (preview.Request, error) {
+	request := preview.Request{
+		Store: r.Store, Cluster: r.Spec.Name, Edits: u.Edits, MayLackDigest: r.MayLackDigest,
+		Update: plan.Update{Downgrade: u.Downgrade, Overrides: r.Overrides},
+	}
+	request.Edits.Images = imagepin.Images(r.Spec, r.Seen.Cloud)
+
+	var err error
+	if request.MayLackDigest == nil {
+		request.MayLackDigest, err = preview.MayLackDigest(ctx, r.Store, r.Spec.Name)
+	}
+	return request, err
+}
+
+// cluster returns what the reviewer knows apart from a preview.
+func (r *Reviewer) cluster() drift.Cluster {
+	return drift.Cluster{
+		Name: r.Spec.Name, Spec: r.Features, Cloud: r.Seen.Cloud,
+		Edited: len(r.Unapplied) > 0, Addons: r.addons, Credentials: r.credentials,
+	}
+}
+
+// An AddonError reports that it is unknown whether an update would undo an edit of an add-on.
+type AddonError struct{ Err error }
+
+// editsOfAddons is what cannot be checked without the add-ons' objects.
+const editsOfAddons = "the edits of add-ons in the cluster, which an update undoes"
+
+func (e *AddonError) Error() string { return editsOfAddons + ": " + e.Err.Error() }
+
+func (e *AddonError) Unwrap() error { return e.Err }
+
+// readAddons reads the objects of the add-ons, once.
+func (r *Reviewer) readAddons(ctx context.Context) error {
+	if r.hasAddons || r.API == nil {
+		return nil
+	}
+
+	addons, err := liveaddons.Read(ctx, r.API, r.Store, r.Spec.Name)
+	if err != nil {
+		if r.SkipAddons == nil || !r.SkipAddons(ctx, err) {
+			return &AddonError{err}
+		}
+	}
+	r.addons, r.hasAddons = addons, true
+	return nil
+}
+
+// readCredentials finds the credentials that the operator has asked to replace, once.
+func (r *Reviewer) readCredentials(ctx context.Context) error {
+	if r.hasCredentials || r.NewCredentials == nil {
+		return nil
+	}
+
+	credentials, err := r.Seen.ChangedCredentials(ctx, r.NewCredentials)
+	if err != nil {
+		return fmt.Errorf("which credentials kOps would replace: %w", err)
+	}
+	r.credentials, r.hasCredentials = credentials, true
+	return nil
+}
