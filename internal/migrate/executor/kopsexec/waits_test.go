@@ -39,10 +39,11 @@ func TestARunStopsWhenItsWaitHasSaid(t *testing.T) {
 	for name, tt := range map[string]struct {
 		fault               func(*setup)
 		what, budget, nodes string
+		urgent              bool
 	}{
-		"a blocked drain": {(*setup).blockEvictions, "to evict", "shop/web", "but left it detached"},
+		"a blocked drain": {(*setup).blockEvictions, "to evict", "shop/web", "but left it detached", false},
 		"a worker that does not join": {
-			func(s *setup) { s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return true }) }, "has not registered", "", "to service",
+			func(s *setup) { s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return true }) }, "has not registered", "", "to service", true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -51,7 +52,7 @@ func TestARunStopsWhenItsWaitHasSaid(t *testing.T) {
 				f, p := s.plan(cluster.None), &waitTrace{trace: &trace{t: t}, open: map[string]roll.Wait{}}
 				tt.fault(s)
 				r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Executor: s.executor(f, nil), Progress: p})
-				if err != nil || r.Stop.Urgent || !strings.Contains(r.Stop.String(), tt.nodes) {
+				if err != nil || r.Stop.Urgent != tt.urgent || !strings.Contains(r.Stop.String(), tt.nodes) {
 					t.Errorf("the stop says %q, %v; want %q", r.Stop, err, tt.nodes)
 				}
 				if late := p.ended.Sub(p.last.Until); late < 0 || late > s.poll || !strings.Contains(p.last.What, tt.what) || p.last.Budget != tt.budget || len(p.open) > 0 {
