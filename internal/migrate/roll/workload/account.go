@@ -76,12 +76,13 @@ func (a *account) settle(o *observation) {
 	}
 }
 
-// raiseLevel counts the settled pods that have come up since the last observation as up before the evictions. It is called when the
-// first of those is seen. A budget lets an eviction through as soon as another pod is ready, and that pod is not its successor.
+// raiseLevel counts the settled pods that have only just become ready as up before the evictions. It is called when the first of
+// those is seen. A budget lets an eviction through as soon as another pod is ready, and that pod is not its successor.
 func (a *account) raiseLevel(o *observation) {
 	level := len(a.missing(o))
 	for _, p := range o.byOwner[a.Owner] {
-		if p.up && a.settled[p.podID] {
+		isAboutToBeUp := p.ready && p.restarts == 0
+		if a.settled[p.podID] && (p.up || isAboutToBeUp) {
 			level++
 		}
 	}

@@ -75,10 +75,10 @@ func newObservation(c Config, s roll.Snapshot, pods []Pod, previous *observation
 		}
 	}
 
-	// Only the canary has to show that it stays ready.
+	// After the canary, a pod has to show that it stays ready only if no probe has tested it.
 	for owner := range o.proven {
 		for _, p := range o.byOwner[owner] {
-			p.up = p.up || p.ready && p.restarts == 0
+			p.up = p.up || p.ready && p.probed && p.restarts == 0
 		}
 	}
 	return o

@@ -57,6 +57,8 @@ type Pod struct {
 	restarts int
 	// lastExit is when one of its containers last ended and was restarted, by its node's clock; zero if none has.
 	lastExit time.Time
+	// probed is true if a probe decides when it is ready. Otherwise it is Ready as soon as its containers have been started.
+	probed bool
 	// startup is how long its probes allow it to take until it is ready.
 	startup time.Duration
 	// trouble is what its status says against it.
@@ -100,6 +102,9 @@ func Summarize(p *corev1.Pod) Pod {
 		if exit := c.LastTerminationState.Terminated; exit != nil && exit.FinishedAt.After(s.lastExit) {
 			s.lastExit = exit.FinishedAt.Time
 		}
+	}
+	for _, c := range p.Spec.Containers {
+		s.probed = s.probed || c.ReadinessProbe != nil || c.StartupProbe != nil
 	}
 	s.trouble = troubleOf(p)
 
