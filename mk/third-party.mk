@@ -101,7 +101,7 @@ bin/e2e/_rootfs:
 # The AWS CLI and kubectl, for the commands that Muster prints.
 AWSCLI := 2.36.47
 CLIENTS := bin/e2e/_clients/awscli-$(AWSCLI)-kubectl-$(K8SVERSION)
-$(CLIENTS): | opentofu
+$(CLIENTS):
 	@$(call conda,$(@D),awscli=$(AWSCLI) kubernetes-client=$(K8SVERSION:v%=%))
 	touch $@
 
@@ -113,7 +113,8 @@ selected = $(shell grep -E '^[[:space:]][{]"[^"]+", ($(SCHEDULES)),' test/e2e/sc
 E2EPROGRAMS = kops kops-programs bin/e2e/etcd-v3.6.11 bin/e2e/etcd-v3.6.12 \
   bin/e2e/containerd-2.2/containerd bin/e2e/coredns bin/e2e/cloud-controller-manager-1.34 \
   $(if $(call selected,-w aged),bin/e2e/cloud-controller-manager-1.36) \
-  $(if $(call selected,-vw light),bin/e2e/_cilium/bpf bin/e2e/_clang) $(if $(call selected,Terraform),opentofu $(CLIENTS)) \
+  $(if $(call selected,-vw light),bin/e2e/_cilium/bpf bin/e2e/_clang) $(if $(call selected,Terraform),opentofu) \
+  $(if $(call selected,-E 'Terraform|Kubectl'),$(CLIENTS)) \
   $(if $(call selected,-E 'Kops137|1\.37'),bin/kops-1.37) \
   $(if $(call selected,-F 1.37),bin/e2e/kops-1.37/nodeup.xz bin/e2e/etcd-v3.6.16 bin/e2e/containerd-2.3/containerd)
 

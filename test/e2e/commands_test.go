@@ -19,6 +19,7 @@ var (
 	kops136 = scratch("kops-1.36")
 	kops137 = scratch("kops-1.37")
 	muster  = bin("muster")
+	kubectl = bin("e2e", "_clients", "bin", "kubectl")
 )
 
 const commandTimeout = time.Hour

@@ -89,11 +89,7 @@ func (d desk) keepEachChange(term *ptytest.Session, named ...string) {
 		case !strings.HasSuffix(line, namePrompt):
 			term.Type("yes\n")
 		default:
-			for _, thing := range named {
-				if !strings.Contains(strings.Join(strings.Fields(term.String()), " "), thing) {
-					d.Errorf("no question names %s", thing)
-				}
-			}
+			d.wantWords("the screen before step 1", term.String(), named...)
 			if writes := d.aws.OperatorWrites()[before:]; len(writes) > 0 {
 				d.Errorf("the answers have changed something: %v", writes)
 			}

@@ -43,9 +43,27 @@ func migrateAndUpgrade(c *cluster) {
 
 // migrateToTheEnd migrates the cluster, checks that its nodes were not disturbed, and returns the last screen.
 func (d desk) migrateToTheEnd() (lastScreen string) {
-	m := d.measure("migrate", func() { lastScreen = d.answerToTheEnd(d.migrate(), d.validateIfAsked) })
+	m := d.measure("migrate", func() {
+		term := d.migrate()
+		lastScreen = d.answerToTheEnd(term, d.validateIfAsked)
+		d.wantOnlyUsualQuestions(term)
+	})
+
 	d.wantUndisturbed(m, d.controlPlaneNodes, len(d.workerImages))
 	return lastScreen
+}
+
+// wantOnlyUsualQuestions checks that a migration has asked only for downloads, the cluster's name and approvals.
+func (d desk) wantOnlyUsualQuestions(term *ptytest.Session) {
+	answered := regexp.MustCompile(`(?m)^(.*\[\w+(?:/\w+)+\]) \w+$`)
+	download := regexp.MustCompile(downloadQuestion)
+
+	for _, match := range answered.FindAllStringSubmatch(term.String(), -1) {
+		question := match[1]
+		if !isApproval(question) && !download.MatchString(question) {
+			d.Errorf("muster migrate has asked a question that a healthy cluster does not get: %s", question)
+		}
+	}
 }
 
 // migrateOnTwoMachines interrupts the run while its canary boots. The run then removes the canary, which is one instance more to
@@ -75,12 +93,18 @@ func migrateOnTwoMachines(c *cluster) {
 
 // The scenarios know only these words of muster migrate's screens.
 const (
-	namePrompt      = "name to start:"
-	approvalEnd     = "/later]"
-	lastScreenTitle = "Done:"
-	changeQuestion  = `\[keep/change/stop\]$`
-	anyQuestion     = `\[yes(/\w+)+\]$|` + namePrompt + `$`
+	namePrompt       = "name to start:"
+	approvalEnd      = "/later]"
+	lastScreenTitle  = "Done:"
+	downloadQuestion = `^Download from .*\[yes/no\]$`
+	changeQuestion   = `\[keep/change/stop\]$`
+	anyQuestion      = `\[yes(/\w+)+\]$|` + namePrompt + `$`
 )
+
+// isApproval tells the question of an approval from the one with which a stopped run continues.
+func isApproval(question string) bool {
+	return strings.HasSuffix(question, approvalEnd) && !strings.HasPrefix(question, "Continue?")
+}
 
 // answerToTheEnd agrees to every question, checks that the command succeeds, and returns its last screen. Before each approval it
 // calls beforeApproval with what the terminal has shown since the previous answer.
@@ -99,7 +123,7 @@ func (d desk) answerToTheEnd(term *ptytest.Session, beforeApproval func(screen s
 		switch {
 		case strings.HasSuffix(line, namePrompt):
 			answer = clusterName
-		case strings.HasSuffix(line, approvalEnd):
+		case isApproval(line):
 			approvals++
 			beforeApproval(strings.Join(lines[seen:], "\n"))
 		}
@@ -124,6 +148,19 @@ func printedCommand(screen, words string) string {
 	return strings.TrimSpace(command)
 }
 
+// wantWords checks that a text has some phrases, wherever its lines are broken.
+func (c *cluster) wantWords(what, text string, phrases ...string) {
+	c.Helper()
+	for _, phrase := range phrases {
+		if !strings.Contains(unfold(text), phrase) {
+			c.Errorf("%s does not say %q:\n%s", what, phrase, text)
+		}
+	}
+}
+
+// unfold returns a text as one line.
+func unfold(text string) string { return strings.Join(strings.Fields(text), " ") }
+
 // paste runs a command line, which has to succeed.
 func (d desk) paste(line string) {
 	cmd := d.command("/bin/sh", "-c", line)
@@ -131,7 +168,8 @@ func (d desk) paste(line string) {
 	d.follow(cmd, func(string) {})
 }
 
-// A desk is an operator's machine, with nothing in PATH but Muster and one kOps. Muster downloads the others that it needs.
+// A desk is an operator's machine, with nothing in PATH but Muster, one kOps and perhaps kubectl. Muster downloads each other kOps
+// that it needs.
 type desk struct {
 	*cluster
 	home string
@@ -146,6 +184,10 @@ func (c *cluster) newDesk(name string) desk {
 	d := desk{cluster: c, home: scratch(name)}
 	c.must(os.MkdirAll(d.home+"/bin", 0o755))
 	c.must(os.Symlink(kops, d.home+"/bin/kops"))
+	if c.kubectlInPath {
+		c.must(os.Symlink(kubectl, d.home+"/bin/kubectl"))
+	}
+
 	d.env = append(os.Environ(), "HOME="+d.home, "PATH="+d.home+"/bin", "KOPS_CLUSTER_NAME=", "MUSTER_KOPS_MIRROR="+d.serveKopsReleases())
 	d.paste("kops export kubeconfig " + clusterName + " --admin")
 	return d

@@ -60,6 +60,9 @@ func run(name string, args []string) error {
 	case name == "web":
 		// It serves on after SIGTERM, until it is removed from its Service on all nodes.
 		return serve(ctx, 5*time.Second, ":8080")
+	case name == "webhook":
+		go func() { log.Fatal(serveAdmission()) }()
+		return serve(ctx, 5*time.Second, ":8080")
 	case slices.ContainsFunc(append(args, name), func(word string) bool { return slices.Contains(briefCommands, word) }):
 		return nil
 	case probeAddresses[name] != "":

@@ -61,7 +61,7 @@ func (m *Mirror) image(name, tag string) (image, bool) {
 	case "hcloud-csi-driver":
 		return fakeImage("/bin/"+name, "/bin/"+name+"-node", "/bin/"+name+"-controller"), true
 	case "pause", "cluster-proportional-autoscaler", "aws-node-termination-handler", "cluster-autoscaler", "karpenter",
-		"csi-node-driver-registrar", "csi-provisioner", "csi-attacher", "csi-resizer", "livenessprobe", "node-probe", "web":
+		"csi-node-driver-registrar", "csi-provisioner", "csi-attacher", "csi-resizer", "livenessprobe", "node-probe", "web", "webhook":
 		return fakeImage("/" + name), true
 	}
 	return image{}, false

@@ -1,0 +1,50 @@
+# Applications that run today. Only the last one can start on a new worker. None has a PodDisruptionBudget.
+
+# Its image has left the registry, and is only in the old workers' caches.
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: retired-image, namespace: default}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: retired-image}}
+  template:
+    metadata: {labels: {app: retired-image}}
+    spec:
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: retired-image}}}
+      containers: [{name: web, image: "registry.test/retired:1.0", command: [/fake]}]
+---
+# It needs a label that was put on the workers with kubectl.
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: labeled-by-hand, namespace: default}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: labeled-by-hand}}
+  template:
+    metadata: {labels: {app: labeled-by-hand}}
+    spec:
+      nodeSelector: {team: shop}
+      containers: [{name: web, image: "registry.test/web:1.0"}]
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: no-controller, namespace: default, labels: {app: no-controller}}
+spec:
+  containers: [{name: web, image: "registry.test/web:1.0"}]
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: healthy, namespace: default}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: healthy}}
+  template:
+    metadata: {labels: {app: healthy}}
+    spec:
+      containers:
+      - name: web
+        image: registry.test/web:1.0
+        readinessProbe: {httpGet: {port: 8080}, initialDelaySeconds: 10, periodSeconds: 2, timeoutSeconds: 5}
