@@ -3,6 +3,7 @@ package runstate
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
@@ -42,7 +43,9 @@ func (w Workloads) Lines(most int) (lines []string) {
 	if c := w.Comparison; c != nil {
 		lines = append(lines, humanize.Capitalize(c.Summary())+".")
 		for _, short := range describeShort(c, most) {
-			lines = append(lines, humanize.Capitalize(short)+".")
+			if !w.repeatsGivenUp(short, most) {
+				lines = append(lines, humanize.Capitalize(short)+".")
+			}
 		}
 	}
 
@@ -53,6 +56,18 @@ func (w Workloads) Lines(most int) (lines []string) {
 		lines = append(lines, fmt.Sprintf("Muster went on without %s: %s.", workload.Name, workload.Reason))
 	}
 	return lines
+}
+
+// repeatsGivenUp reports whether a line of [describeShort] gives the same reason as that of one of the first workloads that were given up.
+func (w Workloads) repeatsGivenUp(short string, most int) bool {
+	for n, workload := range w.GivenUp {
+		isListed := n < most || most == 0
+		if isListed && strings.HasPrefix(short, workload.Name+" ") && strings.HasSuffix(short, ": "+workload.Reason) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // describeShort returns a line for each of the first workloads that lack pods, or for all with 0, and one that counts the rest.

@@ -1,13 +1,14 @@
 package workload
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/roll"
@@ -56,7 +57,7 @@ func countReady(pods []Pod) (n int) {
 }
 
 // Compare returns the workloads that have fewer ready pods than in the census, and have not been scaled down or deleted since. It makes
-// one request for each workload that has fewer pods.
+// at most one request for each workload that has fewer pods.
 func (c Census) Compare(ctx context.Context, client typed.Client, pods []Pod) (short []roll.Failure) {
 	owners, byWorkload := ownerReader{client: client}, groupByWorkload(pods)
 	for _, before := range c.Workloads {
@@ -83,8 +84,10 @@ func explainShortfall(ctx context.Context, owners *ownerReader, workload Ref, po
 		}
 	}
 	switch {
+	case worst != nil && worst.trouble.text != "":
+		return "pod " + worst.Name + " " + worst.trouble.text
 	case worst != nil:
-		return "pod " + worst.Name + " " + cmp.Or(worst.trouble.text, "is not ready")
+		return "pod " + worst.Name + " " + explainByNode(ctx, owners.client, worst.node)
 	case workload.Kind == "Pod":
 		return withoutController
 	}
@@ -103,4 +106,29 @@ func explainShortfall(ctx context.Context, owners *ownerReader, workload Ref, po
 		return "a new pod " + troubleOfCreation(state.refusal).text
 	}
 	return "a new pod has not been created"
+}
+
+// explainByNode says why a pod is not ready whose own status gives no reason. One that tolerates all taints returns to a drained node, and
+// stays there until the controller manager collects it, about a minute after the Node's deletion.
+func explainByNode(ctx context.Context, client typed.Client, name string) string {
+	const unexplained = "is not ready"
+	if name == "" {
+		return unexplained
+	}
+
+	node, err := client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err):
+		return "was on node " + name + ", which is gone; Kubernetes usually replaces such a pod within 2 min"
+	case err != nil:
+		return unexplained
+	}
+
+	for _, c := range node.Status.Conditions {
+		if c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue {
+			return "is on node " + name + ", which is not Ready"
+		}
+	}
+
+	return unexplained
 }
