@@ -20,7 +20,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -62,9 +61,9 @@ func FindRelease(ctx context.Context, given, state string, release kops.Release)
 }
 
 // FindForRollback finds the binary that a rollback restores with. Its version must render the original configuration:
-// another may remove what running workers need before its templates turn out to be wrong.
-func (open Opener) FindForRollback(ctx context.Context, given, state string, p plan.Problem, spec *cluster.Cluster, version string) (*Kops, error) {
-	accepted, err := restoreReleases(p, spec, version)
+// another may remove what running workers need before its templates turn out to be wrong. to is the plan's DNS mode.
+func (open Opener) FindForRollback(ctx context.Context, given, state string, to cluster.DNSMode, spec *cluster.Cluster, version string) (*Kops, error) {
+	accepted, err := restoreReleases(to, spec, version)
 	if err != nil {
 		return nil, err
 	}
@@ -81,8 +80,8 @@ func (open Opener) FindForRollback(ctx context.Context, given, state string, p p
 // restoreReleases returns the kOps releases that render what a rollback restores: the one that had last updated the
 // cluster when the plan was made or, for a plan to gossip, those that render gossip from the spec. Releases that render
 // hybrid would start by removing the workers' IAM permissions.
-func restoreReleases(p plan.Problem, spec *cluster.Cluster, version string) ([]kops.Release, error) {
-	if p.To != cluster.Gossip {
+func restoreReleases(to cluster.DNSMode, spec *cluster.Cluster, version string) ([]kops.Release, error) {
+	if to != cluster.Gossip {
 		r, err := kops.ParseRelease(cmp.Or(version, kops.LastGossipOnlyRelease.String()))
 		return []kops.Release{r}, err
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 func writeFile(t *testing.T, content string, mode os.FileMode) string {
@@ -70,7 +69,7 @@ func TestEveryLookupSaysWhatIsWrongWithTheFile(t *testing.T) {
 	} {
 		_, find := Opener(Open).Find(t.Context(), path, "s3://x", kops.MigrationRelease)
 		_, release := FindRelease(t.Context(), path, "s3://x", kops.MigrationRelease)
-		_, rollback := Opener(Open).FindForRollback(t.Context(), path, "s3://x", plan.Problem{To: cluster.None}, nil, "1.35.2")
+		_, rollback := Opener(Open).FindForRollback(t.Context(), path, "s3://x", cluster.None, nil, "1.35.2")
 		for _, err := range []error{find, release, rollback} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %v, want %s", path, err, want)

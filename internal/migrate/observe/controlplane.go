@@ -13,8 +13,8 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan/outage"
 	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/migrate/roll/handover"
 )
 
 // Diagnostics is what a cloud tells about instances that do not work.
@@ -77,7 +77,7 @@ func (c *Cluster) waitForVolumes(i cloud.Instance, volumes []cloud.EtcdVolume) (
 	if time.Since(attached) > time.Hour || i.Launched.IsZero() { // it has none, or is no successor
 		return "", time.Time{}
 	}
-	return "", handover.Due(i.Launched, attached).UTC().Truncate(time.Second)
+	return "", outage.Due(i.Launched, attached).UTC().Truncate(time.Second)
 }
 
 func (c *Cluster) isLiving(id string) bool {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/roll/handover"
+	"github.com/muster-dev/muster/internal/migrate/plan/outage"
 )
 
 // Downtime is API downtime that a step causes and that no order of steps avoids. The zero value means none.
@@ -91,7 +91,7 @@ func (p *Problem) LaunchesSuccessorFirst() bool {
 }
 
 func (p *Problem) handoverDowntime() Downtime {
-	usual, slow := handover.Outage()
+	usual, slow := outage.Expected()
 	d := Downtime{Cause: SingleControlPlaneNode, Minutes: int(math.Ceil(slow.Minutes()))}
 	d.Description = fmt.Sprintf("about %.0f to %d min, while the only control-plane node hands over to its successor", usual.Minutes(), d.Minutes)
 	if p.Via == Terraform {

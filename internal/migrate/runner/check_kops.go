@@ -44,7 +44,7 @@ func (r *Runner) findKops(ctx context.Context) (err error) {
 
 func (r *Runner) findOldKops(ctx context.Context) (*kopsbin.Kops, error) {
 	file := r.config.Plan
-	return r.backends.Kops.FindForRollback(ctx, r.request.KopsBefore, r.request.State, file.Problem, r.stored.Spec, file.KopsVersion())
+	return r.backends.Kops.FindForRollback(ctx, r.request.KopsBefore, r.request.State, file.Problem.To, r.stored.Spec, file.KopsVersion())
 }
 
 // checkKopsPatch refuses a kops binary whose regressions would harm the cluster, and warns of one that has others.

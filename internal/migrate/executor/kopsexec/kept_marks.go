@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
 
 // validationTimeout bounds the wait for the cluster before and after a node's pods are restarted.
@@ -130,7 +131,7 @@ func restartChanges(_ context.Context, _ step.Snapshot, s plan.Planned) ([]recon
 }
 
 // needsDrain reports whether a drain would move a pod that depends on the node's CNI.
-func needsDrain(p corev1.Pod) bool { return drain.Evicts(&p) && !p.Spec.HostNetwork }
+func needsDrain(p corev1.Pod) bool { return health.IsEvictable(&p) && !p.Spec.HostNetwork }
 
 // awaitValidation waits until the cluster has validated for as long as a roll requires, with the successor of a deleted pod if there is one.
 func (u unmarker) awaitValidation(ctx context.Context, deleted *corev1.Pod) error {

@@ -96,7 +96,7 @@ func TestARollbackNeedsAKopsThatRendersTheOriginal(t *testing.T) {
 		"to gossip with one that knows none of that": {cluster.Gossip, none, "1.36.2", "1.37.0", "restoring the original configuration needs kOps 1.34 or 1.35 or 1.36; pass that binary instead"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			k, err := kopsbin.Opener(kopsbin.Open).FindForRollback(t.Context(), version(tt.given), "s3://x", plan.Problem{To: tt.to}, tt.spec, tt.saw)
+			k, err := kopsbin.Opener(kopsbin.Open).FindForRollback(t.Context(), version(tt.given), "s3://x", tt.to, tt.spec, tt.saw)
 			switch {
 			case tt.want == "" && (err != nil || k.Version != tt.given):
 				t.Errorf("got %+v, %v", k, err)

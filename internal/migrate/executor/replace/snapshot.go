@@ -115,7 +115,7 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index st
 		if p.Namespace == metav1.NamespaceSystem && isPodReady(p) && hasNodeNameSuffix(p) {
 			inv.readyStaticPods[p.Name] = true
 		}
-		f, fails := health.PodFailure(p)
+		f, fails := podFailure(p)
 		switch {
 		case !fails || c.isIgnoredPod(p):
 		case !health.BelongsToNode(p):
@@ -127,6 +127,19 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index st
 		} // any other is left over from a terminated instance
 	})
 	return failures, err
+}
+
+// podFailure is [health.PodFailure] with the cluster's own reason, if it gives one.
+func podFailure(p *corev1.Pod) (roll.Failure, bool) {
+	f, fails := health.PodFailure(p)
+	if !fails {
+		return roll.Failure{}, false
+	}
+
+	if why := workload.DescribeTrouble(p); why != "" {
+		f.Reason += ": it " + why
+	}
+	return roll.Failure(f), true
 }
 
 // isIgnoredPod reports whether a pod is exempt from validation. dns-controller has a check of its own while nodes need it, and

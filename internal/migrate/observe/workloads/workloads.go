@@ -19,7 +19,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
 
@@ -78,7 +77,7 @@ func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) err
 		if f, fails := podFailure(p, onInstance); fails {
 			status.Failures = append(status.Failures, f)
 		}
-		if onInstance && !g.RollingUpdate.Manual && g.Role != cluster.RoleAPIServer && drain.Evicts(p) {
+		if onInstance && !g.RollingUpdate.Manual && g.Role != cluster.RoleAPIServer && health.IsEvictable(p) {
 			budgets.recordPod(p, g.Role)
 		}
 	})

@@ -37,6 +37,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
 
 // Config configures a drain.
@@ -174,17 +175,9 @@ func (d *drainer) logf(format string, args ...any) {
 	d.log(fmt.Sprintf(format, args...))
 }
 
-// Evicts reports whether a drain evicts a pod. It leaves static pods, which only the kubelet
-// can stop, and those of DaemonSets, which would be recreated at once.
-func Evicts(p *corev1.Pod) bool {
-	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
-	c := metav1.GetControllerOf(p)
-	return !static && (c == nil || c.Kind != "DaemonSet")
-}
-
 func (d *drainer) listEvictablePods(ctx context.Context) ([]corev1.Pod, error) {
 	pods, err := Pods(ctx, d.Client, d.node)
-	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return !Evicts(&p) }), err
+	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return !health.IsEvictable(&p) }), err
 }
 
 // isProbe reports whether a pod is one of Muster's own, which it creates again where it needs them.

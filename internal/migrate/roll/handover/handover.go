@@ -24,6 +24,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/plan/outage"
 	"github.com/muster-dev/muster/internal/migrate/retry"
 )
 
@@ -207,7 +208,7 @@ func (h *Handover) followLaunch(ctx context.Context, old, earlierFailure string)
 	if deregistered && !h.deregistered {
 		h.deregistered = true
 		h.Log(fmt.Sprintf("warning: no health check keeps requests from %s, so it is deregistered while it boots; registering it again can take up to %s, "+
-			"and the API is down meanwhile", successor.ID, humanize.Duration(MaxRegistration)))
+			"and the API is down meanwhile", successor.ID, humanize.Duration(outage.MaxRegistration)))
 	}
 	return err
 }
@@ -223,13 +224,13 @@ func (h *Handover) stopProbing(ctx context.Context) {
 // AwaitMoment returns when terminating the old instance makes for the shortest outage. If the successor has waited for too long,
 // as during a slow drain, it launches another.
 func (h *Handover) AwaitMoment(ctx context.Context, old, node string) error {
-	if time.Since(h.started) > moment {
+	if time.Since(h.started) > outage.Moment {
 		h.Log(h.successor.ID + " has waited for so long that its kubelet would delay the API server; launching another successor")
 		if err := h.Launch(ctx, old, node); err != nil {
 			return err
 		}
 	}
-	wait := time.Until(h.started.Add(moment))
+	wait := time.Until(h.started.Add(outage.Moment))
 	if wait >= time.Second {
 		h.Log(fmt.Sprintf("waiting %s, so that the volumes are free just before %s looks for them", humanize.Duration(wait.Round(time.Second)), h.successor.ID))
 	}

@@ -1,4 +1,4 @@
-// Package health evaluates Nodes and pods by the rules of kOps's cluster validation (v1.36.2:pkg/validation). It is
+// Package health evaluates Nodes and pods by the rules of kOps's cluster validation (v1.36.2:pkg/validation), and of its drains. It is
 // pure.
 package health
 
@@ -10,8 +10,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/roll"
-	"github.com/muster-dev/muster/internal/migrate/roll/workload"
 )
 
 const (
@@ -40,13 +38,21 @@ func NodeProblem(n *corev1.Node) string {
 	return "is not Ready"
 }
 
+// Failure is why a pod fails validation.
+type Failure struct {
+	// Subject names the pod, and Reason continues the sentence.
+	Subject, Reason string
+}
+
+func (f Failure) String() string { return f.Subject + " " + f.Reason }
+
 // PodFailure returns why a pod fails validation; false if it passes. Only critical pods can fail.
-func PodFailure(p *corev1.Pod) (roll.Failure, bool) {
+func PodFailure(p *corev1.Pod) (Failure, bool) {
 	priority := p.Spec.PriorityClassName
 	if priority != clusterCritical && priority != nodeCritical || p.Status.Phase == corev1.PodSucceeded {
-		return roll.Failure{}, false
+		return Failure{}, false
 	}
-	f := roll.Failure{Subject: fmt.Sprintf("%s pod %s/%s", priority, p.Namespace, p.Name)}
+	f := Failure{Subject: fmt.Sprintf("%s pod %s/%s", priority, p.Namespace, p.Name)}
 	var notReady []string
 	for _, c := range p.Status.ContainerStatuses {
 		switch {
@@ -65,12 +71,9 @@ func PodFailure(p *corev1.Pod) (roll.Failure, bool) {
 	case len(notReady) > 0:
 		f.Reason = "is not ready"
 	default:
-		return roll.Failure{}, false
+		return Failure{}, false
 	}
-
-	if why := workload.DescribeTrouble(p); why != "" {
-		f.Reason += ": it " + why
-	} else if len(notReady) > 0 {
+	if len(notReady) > 0 {
 		f.Reason += " (" + strings.Join(notReady, ", ") + ")"
 	}
 	return f, true
@@ -82,4 +85,12 @@ func BelongsToNode(p *corev1.Pod) bool {
 	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
 	owner := metav1.GetControllerOf(p)
 	return p.Spec.NodeName != "" && (p.Spec.PriorityClassName == nodeCritical || static || owner != nil && owner.Kind == "DaemonSet")
+}
+
+// IsEvictable reports whether a drain evicts a pod. It leaves static pods, which only the kubelet
+// can stop, and those of DaemonSets, which would be recreated at once.
+func IsEvictable(p *corev1.Pod) bool {
+	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
+	c := metav1.GetControllerOf(p)
+	return !static && (c == nil || c.Kind != "DaemonSet")
 }

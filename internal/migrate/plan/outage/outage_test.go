@@ -1,4 +1,4 @@
-package handover
+package outage
 
 import (
 	"testing"
@@ -6,10 +6,10 @@ import (
 )
 
 func TestNoOtherMomentMakesForAShorterOutage(t *testing.T) {
-	least, _ := Outage()
+	least, _ := Expected()
 	for at := time.Duration(0); at <= 5*time.Minute; at += time.Second {
 		if outage := apiReturns(at+release) - at; outage < least {
-			t.Fatalf("a termination at %v makes for an outage of %v, and the chosen one at %v for %v", at, outage, moment, least)
+			t.Fatalf("a termination at %v makes for an outage of %v, and the chosen one at %v for %v", at, outage, Moment, least)
 		}
 	}
 }

@@ -1,12 +1,13 @@
-package handover
-
-import "time"
-
-// This file is the model of the API's outage. Its times count from the first start of the successor's API server.
+// Package outage is the model of the API's outage while the only control-plane node is replaced. Its times count from the first start of
+// the successor's API server.
 //
 // The successor cannot use the etcd volumes before the old instance has released them. Meanwhile two clocks run on it, and the API
 // returns when both allow it, however early the old instance was terminated. So the outage is shortest if it is terminated as late as
 // possible for one of those moments.
+package outage
+
+import "time"
+
 const (
 	// etcd-manager looks for a free volume once a minute (etcd-manager v3.0.20260707:pkg/volumes/boot.go:40). Its first look follows
 	// its init containers, which take no time if their images are there. It then polls the attachment every 10 s
@@ -33,9 +34,9 @@ const (
 	// (https://github.com/kubernetes-sigs/aws-load-balancer-controller/issues/1834). It passes while the successor boots.
 	MaxRegistration = 5 * time.Minute
 
-	// moment is when the old instance is terminated. The volumes cannot be free a minute after the first look, and for any look after the
+	// Moment is when the old instance is terminated. The volumes cannot be free a minute after the first look, and for any look after the
 	// next one the kubelet's back-off is longer.
-	moment = 2*volumeInterval - release
+	Moment = 2*volumeInterval - release
 )
 
 // apiReturns returns when the successor's API server answers, if the volumes are free at a given time.
@@ -49,10 +50,10 @@ func apiReturns(free time.Duration) time.Duration {
 	return max(start, etcd) + apiServerStart
 }
 
-// Outage returns how long the API is expected to be down: if the old instance releases its volumes in time, and if it takes a
+// Expected returns how long the API is expected to be down: if the old instance releases its volumes in time, and if it takes a
 // minute longer and the load balancer is slow too.
-func Outage() (usual, slow time.Duration) {
-	return apiReturns(moment+release) - moment, apiReturns(moment+release+volumeInterval) - moment + healthChecks
+func Expected() (usual, slow time.Duration) {
+	return apiReturns(Moment+release) - Moment, apiReturns(Moment+release+volumeInterval) - Moment + healthChecks
 }
 
 // Due returns by when the API server of an instance answers if nothing is wrong, given when the instance was launched and when it got
