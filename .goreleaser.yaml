@@ -43,7 +43,7 @@ archives:
     builds_info: {owner: root, group: root}
     files:
       - {src: LICENSE, info: &archived {owner: root, group: root, mode: 0644, mtime: &mtime "{{ .Env.DIST_DATE }}"}}
-      - {src: &pages "{README,CHANGELOG,SECURITY,ARCHITECTURE,CONTRIBUTING}.md", info: *archived}
+      - {src: &pages "{README,CHANGELOG,SECURITY,ARCHITECTURE,CONTRIBUTING,RELEASING}.md", info: *archived}
       - {src: docs/*.*, info: *archived}
       - {src: docs/*/*.md, info: *archived}
       - {src: examples, info: *archived}

@@ -184,7 +184,7 @@ var (
 func leadsSomewhere(t *testing.T, d deb) {
 	t.Helper()
 	for path, text := range d.pages {
-		if filepath.Base(path) == "CONTRIBUTING.md" { // its readers have a clone
+		if name := filepath.Base(path); name == "CONTRIBUTING.md" || name == "RELEASING.md" { // their readers have a clone
 			continue
 		}
 		for _, m := range pageLink.FindAllStringSubmatch(text, -1) {
