@@ -6,6 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/addons"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // BootChain is the state of the objects that the control plane reads from the state store, apart from its node configuration.
@@ -110,7 +111,7 @@ func (c *bootCheck) evaluateObjects() {
 	case len(g.Missing) > 0:
 		c.addLink(LinkObjects, Unobservable, partialCopy)
 	case len(g.Elsewhere) > 0:
-		c.addLink(LinkObjects, Unobservable, "outside the cluster's folder of the state store: %s", joinFirstFew(g.Elsewhere, ", "))
+		c.addLink(LinkObjects, Unobservable, "outside the cluster's folder of the state store: %s", humanize.FirstFew(g.Elsewhere, ", "))
 	default:
 		c.addLink(LinkObjects, Satisfied, "the state store has all %d objects that the node reads at boot", len(g.Found))
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster/addons"
+	"github.com/muster-dev/muster/internal/humanize"
 	kopscloud "github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/shell"
@@ -35,7 +36,7 @@ func checkBootObjects(in Input, r *Report) {
 		r.addUnread("objects that the control plane reads at boot: %s", why)
 	}
 	if slices.Sort(elsewhere); len(elsewhere) > 0 {
-		r.addNotChecked("objects that the control plane reads at boot from outside the state store: %s", joinFirstFew(slices.Compact(elsewhere), ", "))
+		r.addNotChecked("objects that the control plane reads at boot from outside the state store: %s", humanize.FirstFew(slices.Compact(elsewhere), ", "))
 	}
 	if b.isPartialCopy() {
 		r.addNotChecked("objects that the control plane reads at boot: %s", partialCopy)
@@ -50,7 +51,7 @@ func describeMissingBootObjects(paths []string) string {
 func (in Input) RestoreObjectsAdvice(group string) string {
 	missing := in.Inspection.Boot.missingObjects(group)
 	if secrets := slices.DeleteFunc(slices.Clone(missing), func(p string) bool { return !isSecret(p) }); len(secrets) > 0 {
-		return "restore " + joinFirstFew(secrets, ", ") + " from an earlier object version or a backup before any kops update cluster, " +
+		return "restore " + humanize.FirstFew(secrets, ", ") + " from an earlier object version or a backup before any kops update cluster, " +
 			"which would replace a missing keyset with a new one"
 	}
 	return in.regenerateObjectsAdvice(lists.Map(missing, in.taskName))
@@ -112,7 +113,7 @@ func (in Input) AddonProblem() (observed, next string) {
 	if len(lines) == 0 {
 		return "", ""
 	}
-	observed, next = joinFirstFew(lines, "; "), in.regenerateObjectsAdvice(append(tasks, in.taskName("addons/bootstrap-channel.yaml")))
+	observed, next = humanize.FirstFew(lines, "; "), in.regenerateObjectsAdvice(append(tasks, in.taskName("addons/bootstrap-channel.yaml")))
 	if len(changed) > 0 {
 		observed += "; the control plane would record the add-on as up to date without applying the right manifest"
 		next += ". Then have the add-ons applied again: " + in.reapplyCommand(changed).String()

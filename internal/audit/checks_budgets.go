@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -91,13 +92,13 @@ func checkDisruptionBudgets(in Input, r *Report) {
 	expectBlockedDrains(r, delegated, "until their pods are moved")
 
 	if budgets := slices.Concat(waiting, delegated); len(budgets) > 0 {
-		r.addFinding(budgetBlocksToday, in.Spec.Name, "PodDisruptionBudgets allow no eviction today: %s", joinFirstFew(budgets, ", "))
+		r.addFinding(budgetBlocksToday, in.Spec.Name, "PodDisruptionBudgets allow no eviction today: %s", humanize.FirstFew(budgets, ", "))
 	}
 }
 
 // expectBlockedDrains notes in r that the PodDisruptionBudgets, if any, block drains; until is a clause "until ...".
 func expectBlockedDrains(r *Report, budgets []string, until string) {
 	if len(budgets) > 0 {
-		r.addExpectation("Drains", "these PodDisruptionBudgets allow no eviction %s, and the run stops after --drain-timeout: %s", until, joinFirstFew(budgets, ", "))
+		r.addExpectation("Drains", "these PodDisruptionBudgets allow no eviction %s, and the run stops after --drain-timeout: %s", until, humanize.FirstFew(budgets, ", "))
 	}
 }

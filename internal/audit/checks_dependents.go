@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -57,7 +58,7 @@ type NodeVolume struct {
 
 func checkNodeVolumes(in Input, r *Report) {
 	for _, v := range in.Inspection.Run.NodeVolumes {
-		f := r.addFinding(volumeOnNode, v.Name, "PersistentVolume %s of the claim %s has its data on %s, which the migration terminates", v.Name, v.Claim, joinFirstFew(v.Nodes, ", "))
+		f := r.addFinding(volumeOnNode, v.Name, "PersistentVolume %s of the claim %s has its data on %s, which the migration terminates", v.Name, v.Claim, humanize.FirstFew(v.Nodes, ", "))
 		f.Blocks = in.stageReplacing(v.OnWorkers)
 	}
 }

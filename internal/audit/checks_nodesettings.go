@@ -70,7 +70,7 @@ func (s NodeSetting) Assignment() string {
 
 // String says what new nodes would lack, and who relies on it.
 func (s NodeSetting) String() string {
-	workloads := joinFirstFew(s.Workloads, ", ")
+	workloads := humanize.FirstFew(s.Workloads, ", ")
 	if s.Kind == NodeName {
 		return fmt.Sprintf("pods of %s are tied to the names of nodes of %s, which no new node will have", workloads, s.Group)
 	}

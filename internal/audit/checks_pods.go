@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -25,7 +26,7 @@ func checkBarePods(in Input, r *Report) {
 		return
 	}
 
-	names := joinFirstFew(lists.Map(pods, PodName.String), ", ")
+	names := humanize.FirstFew(lists.Map(pods, PodName.String), ", ")
 	f := r.addFinding(podsAreLost, in.Spec.Name, "pods without a controller are deleted for good: %s", names)
 	f.Next = "give them a controller, or save them first: " + savePods(in.Shell(), pods).String()
 }
@@ -73,7 +74,7 @@ func checkZonalVolumes(in Input, r *Report) {
 	}
 
 	f := r.addFinding(volumeInZone, in.Spec.Name, "the volumes of %s are tied to a zone, and %s may launch their nodes' replacements in another",
-		joinFirstFew(append(likely, unlikely...), ", "), joinFirstFew(groups, ", "))
+		humanize.FirstFew(append(likely, unlikely...), ", "), humanize.FirstFew(groups, ", "))
 	if len(likely) == 0 {
 		f.Severity = Low
 	}

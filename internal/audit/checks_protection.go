@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -31,7 +32,7 @@ func checkTerminationProtection(in Input, r *Report) {
 		hasWorkers = hasWorkers || i.Role == cluster.RoleNode
 	}
 
-	f := r.addFinding(instanceProtected, in.Spec.Name, "termination protection is on for %s, so the run would stop after draining such a node", joinFirstFew(names, ", "))
+	f := r.addFinding(instanceProtected, in.Spec.Name, "termination protection is on for %s, so the run would stop after draining such a node", humanize.FirstFew(names, ", "))
 	f.Next = "turn it off: " + in.unprotect(protected).String()
 	f.Blocks = in.stageReplacing(hasWorkers)
 }

@@ -151,7 +151,7 @@ func checkClusterValidation(in Input, r *Report) {
 	if health == nil || len(health.Failures) == 0 {
 		return
 	}
-	failures := joinFirstFew(health.Failures, "; ")
+	failures := humanize.FirstFew(health.Failures, "; ")
 	r.addFinding("MU714", in.Spec.Name, "%s", failures)
 	r.warn("Validation", "the cluster does not validate, which stops a run when it replaces nodes: "+failures+" (MU714)")
 }
@@ -174,17 +174,9 @@ func reportManuallyReplacedGroups(in Input, r *Report) {
 		}
 	}
 	if len(names) > 0 {
-		r.addExpectation("Manual steps", "the run waits until you have replaced the nodes of %s yourself, because rollingUpdate.drainAndTerminate is false", joinFirstFew(names, ", "))
+		r.addExpectation("Manual steps", "the run waits until you have replaced the nodes of %s yourself, because rollingUpdate.drainAndTerminate is false", humanize.FirstFew(names, ", "))
 	}
 }
 
-// firstFew is how many items of a list a message names.
+// firstFew is how many objects a command in a finding names one by one.
 const firstFew = 3
-
-// joinFirstFew joins the first items of a list, and counts the rest.
-func joinFirstFew(items []string, separator string) string {
-	if len(items) <= firstFew {
-		return strings.Join(items, separator)
-	}
-	return strings.Join(items[:firstFew], separator) + separator + "and " + humanize.Thousands(len(items)-firstFew) + " more"
-}
