@@ -3,6 +3,7 @@ package workload
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -89,7 +90,7 @@ func containerTrouble(c corev1.ContainerStatus) trouble {
 	case "InvalidImageName", "ErrImageNeverPull":
 		return trouble{refused, "cannot get its image: " + said, definite}
 	case "ErrImagePull", "ImagePullBackOff", "ImageInspectError", "RegistryUnavailable", "SignatureValidationFailed":
-		return trouble{refused, "cannot pull its image: " + said, patienceWithPull(waiting.Message)}
+		return trouble{refused, "cannot pull its image: " + quote(waiting.Reason, shortenPullError(waiting.Message)), patienceWithPull(waiting.Message)}
 	case "CreateContainerConfigError", "CreateContainerError", "RunContainerError", "PreCreateHookError", "PreStartHookError":
 		return trouble{refused, "cannot start container " + c.Name + ": " + said, unlikely}
 	}
@@ -101,6 +102,24 @@ func containerTrouble(c corev1.ContainerStatus) trouble {
 	}
 	text := fmt.Sprintf("is in a crash loop (CrashLoopBackOff): container %s has ended with exit code %d: %s", c.Name, exit.ExitCode, quote(exit.Reason, exit.Message))
 	return trouble{kind: crashing, text: text}
+}
+
+// pullWrapper matches what the kubelet, gRPC and containerd put before the cause of a failed pull. It may contain the image.
+var pullWrapper = regexp.MustCompile(`^(?:(?:Back-off pulling image|failed to pull and unpack image|failed to resolve reference) "([^"]*)"|` +
+	`ErrImagePull|failed to resolve image|rpc error: code = \w+ desc =):? `)
+
+// shortenPullError returns the image and the cause from the kubelet's message, which names the image up to four times.
+func shortenPullError(message string) string {
+	image := ""
+	for match := pullWrapper.FindStringSubmatch(message); match != nil; match = pullWrapper.FindStringSubmatch(message) {
+		image = cmp.Or(match[1], image)
+		message = message[len(match[0]):]
+	}
+
+	if strings.Contains(message, image) {
+		return message
+	}
+	return image + ": " + message
 }
 
 // patienceWithPull tells a registry's refusal from its being busy or out of reach, by containerd's message.
