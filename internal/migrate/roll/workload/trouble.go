@@ -92,7 +92,7 @@ func containerTrouble(c corev1.ContainerStatus) trouble {
 	case "ErrImagePull", "ImagePullBackOff", "ImageInspectError", "RegistryUnavailable", "SignatureValidationFailed":
 		return trouble{refused, "cannot pull its image: " + quote(waiting.Reason, shortenPullError(waiting.Message)), patienceWithPull(waiting.Message)}
 	case "CreateContainerConfigError", "CreateContainerError", "RunContainerError", "PreCreateHookError", "PreStartHookError":
-		return trouble{refused, "cannot start container " + c.Name + ": " + said, unlikely}
+		return trouble{refused, "has a container " + c.Name + " that cannot start: " + said, unlikely}
 	}
 
 	exit := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
