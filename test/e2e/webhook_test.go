@@ -26,7 +26,7 @@ import (
 
 const (
 	webhookName = "pods.policy.example.com"
-	// maxAdmissionDelay is how long after the API's return it may take until pods can be created.
+	// maxAdmissionDelay is how long after the new API server's first answer it may take until pods can be created.
 	maxAdmissionDelay = time.Minute
 )
 
@@ -46,7 +46,10 @@ func migrateWithAWebhook(c *cluster) {
 	laptop.migrateToTheEnd()
 
 	returned := api.firstSuccessAfter(api.firstFailureAfter(oldNode.Terminated()))
-	c.logf("the API has returned at %s", c.clock(returned))
+	_, returnedForClients := c.ledger.longestGapBetween(oldNode.Terminated(), time.Now())
+	c.logf("the new API server has answered from %s, and through the load balancer from %s", c.clock(returned), c.clock(returnedForClients))
+	c.figure("balancer-after", "%.0fs", returnedForClients.Sub(returned).Seconds())
+
 	c.wantPodsCreatedSoon(metav1.NamespaceSystem, exempted, returned)
 	c.wantPodsCreatedSoon(metav1.NamespaceDefault, covered, returned)
 	c.must(c.checkWebhookDecides())
