@@ -187,6 +187,7 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU751": {previewed(Previews{Drift: []Drift{{Resource: "SQS/nth", Text: "an update would create it", Harmless: true}}}), gossiping},
 		"MU752": {previewed(Previews{LostActions: map[string][]string{workersRole: {"kms:GenerateRandom"}}}), gossiping},
 		"MU753": {previewed(Previews{Drift: []Drift{{Resource: "LaunchTemplate/cp", Text: "the migration would widen SecurityGroups", OfMigration: true}}}), gossiping},
+		"MU754": {previewed(Previews{StuckAddons: []StuckAddon{{Name: "networking.cilium.io", Text: "kOps cannot apply it", Fix: "remove the field", Blocks: true}}}), gossiping},
 		"MU715": {withRun(RunInspection{Health: &Health{Cordoned: []string{workers}}}), withRun(RunInspection{Health: &Health{}})},
 		"MU716": {withRun(RunInspection{EtcdControl: []EtcdControl{{Etcd: "main"}}}), withRun(RunInspection{EtcdControl: []EtcdControl{{Etcd: "main", HasMarker: true}}})},
 		"MU717": {withVolumes(t, liveVolume, spareVolume), withVolumes(t, liveVolume)},

@@ -38,6 +38,7 @@ type Previews struct {
 	// LostActions are the IAM actions that the migration removes, by inline policy.
 	LostActions map[string][]string
 	FullRoles   []FullRole
+	StuckAddons []StuckAddon
 	// NotChecked says what the previews could not show, one line each.
 	NotChecked []string
 	// Denied says what could not be read for lack of a permission; usually empty.

@@ -347,6 +347,9 @@ var rules = []Rule{
 	{harmfulOwn, High, migrationStages, Unresolved, 0, "the migration itself would widen access or remove a setting",
 		"nobody has changed the resource by hand, but kOps builds it differently with an NLB, with DNS mode None or in its new release", kopsDocs + "cluster_spec/#api",
 		"accept the change if the cluster can live with it"},
+	{addonIsStuck, Medium, migrationStages, Unresolved, actBeforeStart, "kOps cannot apply an add-on",
+		"a run waits for the add-ons, and a control-plane node of kOps 1.36 fails validation until it has applied all of them", kopsRepo + "issues/16046",
+		"remove the cause, and wait until kOps has applied the add-on"},
 
 	{podsAreLost, Medium, nil, Unresolved, actBeforeStart | aboutPods, "nothing creates a pod again",
 		"a drain deletes a pod without a controller, and no rollback brings it back", "https://kubernetes.io/docs/concepts/workloads/pods/#working-with-pods",

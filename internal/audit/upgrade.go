@@ -24,6 +24,7 @@ var upgradeChecks = []func(Input, *Report){
 	checkPendingKubernetesVersion,
 	checkUnappliedChanges,
 	checkPreviews,
+	reportStuckAddons,
 	checkTemplateSettings,
 	reportLifecycleOverrides,
 	reportNamesToMove,

@@ -34,7 +34,7 @@ func (c *Client) IsAllowed(ctx context.Context, a Access) (bool, error) {
 		return false, err
 	}
 	req.Header.Set("Content-Type", "application/json")
-	body, err := c.send(req, maxReviewBytes, http.StatusCreated)
+	body, err := send(c.http, req, maxReviewBytes, http.StatusCreated)
 	if err != nil {
 		return false, err
 	}

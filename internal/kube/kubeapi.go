@@ -1,4 +1,4 @@
-// Package kube sends GET requests and access reviews to a cluster's API server, found by kubeconfig, and bounds the size of responses.
+// Package kube sends GET requests, access reviews and dry runs to a cluster's API server, found by kubeconfig, and bounds the size of responses.
 //
 // It is not a general client and knows no types of Kubernetes: callers decode what they need. It changes nothing and has
 // no cache.
@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 
@@ -149,13 +150,13 @@ func (c *Client) Read(ctx context.Context, path string, query url.Values, limit 
 	if err != nil {
 		return nil, err
 	}
-	return c.send(req, limit, http.StatusOK)
+	return send(c.http, req, limit, http.StatusOK)
 }
 
-// send returns the first limit bytes of the response to a request. A response with another status than the wanted one is a *StatusError.
-func (c *Client) send(req *http.Request, limit int64, wanted int) ([]byte, error) {
+// send returns the first limit bytes of the response to a request. A response with another status than a wanted one is a *StatusError.
+func send(client *http.Client, req *http.Request, limit int64, wanted ...int) ([]byte, error) {
 	req.Header.Set("Accept", "application/json, */*") // the kubelet answers 406 to a request for a log that accepts only JSON
-	resp, err := c.http.Do(req)
+	resp, err := client.Do(req)
 	var withURL *url.Error
 	switch {
 	case errors.As(err, &withURL):
@@ -165,7 +166,7 @@ func (c *Client) send(req *http.Request, limit int64, wanted int) ([]byte, error
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, limit))
-	if err == nil && resp.StatusCode != wanted {
+	if err == nil && !slices.Contains(wanted, resp.StatusCode) {
 		return nil, statusError(resp.StatusCode, body)
 	}
 	return body, err

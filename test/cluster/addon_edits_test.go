@@ -64,7 +64,9 @@ var (
 		{object: "Deployment/ebs-csi-controller", command: "patch OBJECT --subresource scale --field-manager kube-controller-manager --type merge --patch '{\"spec\":{\"replicas\":4}}'",
 			holds: `"replicas": 4`, byController: true},
 		{object: "Deployment/aws-node-termination-handler", command: "scale OBJECT --replicas 0", holds: `"replicas": 0`, named: []string{"replicas", "0 -> 1"}},
-		{object: "Deployment/dns-controller", command: "set resources OBJECT --requests cpu=77m", holds: "77m", named: []string{"delete it", "77m"}},
+		{object: "Deployment/dns-controller", command: "set resources OBJECT --requests cpu=77m", holds: "77m"}, // which nobody would miss
+		{object: "Deployment/dns-controller", command: editWith("s/--watch-ingress=false/--watch-ingress=true/"),
+			holds: "watch-ingress=true", named: []string{"delete it", "--watch-ingress=true"}},
 		{object: "LimitRange/limits", command: editWith("s/cpu: 100m/cpu: 10m/"), holds: `"10m"`}, // which kOps 1.36 does not apply again
 	}
 	editsOfCilium = []addonEdit{

@@ -49,6 +49,9 @@ func (m *migration) askOrRefuse(ctx context.Context, v verdict.Verdict) error {
 			return m.refuse(v)
 		case answer == keepAnswer:
 			kept = append(kept, q)
+			for _, f := range q.Unfixed {
+				m.accepted = append(m.accepted, f.Accept(answered))
+			}
 		default:
 			for _, f := range q.Findings {
 				m.accepted = append(m.accepted, f.Accept(answered))
@@ -108,6 +111,9 @@ func printQuestion(w io.Writer, width int, q change.Question) (answers []string)
 	}
 	fmt.Fprintln(w)
 	switch {
+	case !q.Edit.IsZero() && len(q.Unfixed) > 0:
+		offer(keepAnswer, fmt.Sprintf("Keep what the spec has a field for, and let the update undo %s. Muster makes this edit, which stays after a rollback: %s",
+			humanize.Count(len(q.Unfixed), "other edit"), q.Edit))
 	case !q.Edit.IsZero():
 		offer(keepAnswer, "Keep today's state. Muster makes this edit, which stays after a rollback: "+q.Edit.String())
 	case q.CanKeep():

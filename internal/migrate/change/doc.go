@@ -10,7 +10,7 @@
 // The packages below it each do one part:
 //
 //	preview     runs kOps's preview, and parses it
-//	liveaddons  reads the objects of kOps's add-ons from the cluster
+//	liveaddons  reads the objects of kOps's add-ons, and asks the API server what a new manifest would make of them
 //	addondiff   finds the edits of those objects that a new manifest would undo
 //	drift       judges each difference: whether it is a change, and whether it does harm
 //	remedy      searches for the fixes that pass a trial

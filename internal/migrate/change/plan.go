@@ -159,6 +159,7 @@ func (r *planReview) run(ctx context.Context) error {
 
 	a := answers{migration: migration}
 	r.addUnknownEtcdControl(migration.Result)
+	r.addStuckAddons(migration)
 	r.Found.LostActions = r.reviewer.cluster().LostActions(migration.Result)
 	r.Found.FullRoles = r.fullRoles(migration.Result)
 	if r.Plan.Problem.Via == plan.Terraform {
@@ -205,6 +206,7 @@ func (r *planReview) recordOf(a answers) *shown.Record {
 		Needed:  r.needed(a),
 		Pending: lists.Map(a.baseline.Changes, drift.Change.Checksum),
 	}
+	record.Addons = r.API != nil && r.Found.Denied == ""
 	record.Add(a.migration.Changes, a.migration.Undigested)
 	record.Add(a.baseline.Changes, a.baseline.Undigested)
 	return record

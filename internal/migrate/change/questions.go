@@ -14,13 +14,15 @@ import (
 )
 
 // A Question is about changes that the operator can keep an update from making, or agree to. Several are in one question if they
-// have the same fix, or if they have none and are edits of one object in the cluster.
+// have the same fix, or if they are edits of one object in the cluster.
 type Question struct {
 	Findings []audit.Finding
 	// Edit is the command that keeps today's state, or else LeaveAlone is the type of resource for a lifecycle override that does. Both
 	// are zero if no fix has passed its trial.
 	Edit       shell.Line
 	LeaveAlone string
+	// Unfixed are the findings that no fix ends. An operator who keeps the others agrees to these.
+	Unfixed []audit.Finding
 	// Remarks say why other fixes have failed, one sentence each.
 	Remarks []string
 	// CanChange is false if the cloud would refuse the change.
@@ -28,17 +30,38 @@ type Question struct {
 	// Save is the command that saves an object in the cluster before an update overwrites it; zero for any other change.
 	Save shell.Line
 
-	fix *remedy.Fix
+	fixes []remedy.Fix
 }
 
-// CanKeep reports whether Muster can keep today's state.
-func (q Question) CanKeep() bool { return q.fix != nil }
+// CanKeep reports whether Muster can keep today's state, or a part of it.
+func (q Question) CanKeep() bool { return len(q.fixes) > 0 }
 
-func (q Question) hasSameAnswers(other Question) bool {
-	if q.CanKeep() || other.CanKeep() {
-		return q.CanKeep() && other.CanKeep() && q.fix.Is(*other.fix)
+// belongsTo reports whether a question about one finding is a part of another.
+func (q Question) belongsTo(other Question) bool {
+	hasSameObject := !q.Save.IsZero() && q.Save == other.Save
+	return hasSameObject || q.hasFixOf(other)
+}
+
+func (q Question) hasFixOf(other Question) bool {
+	return q.CanKeep() && slices.ContainsFunc(other.fixes, q.fixes[0].Is)
+}
+
+// add adds a question about one finding.
+func (q *Question) add(part Question) {
+	q.Findings = append(q.Findings, part.Findings...)
+	q.Unfixed = append(q.Unfixed, part.Unfixed...)
+	q.Remarks = lists.Union(q.Remarks, part.Remarks)
+	q.CanChange = q.CanChange && part.CanChange
+	if !part.CanKeep() || part.hasFixOf(*q) {
+		return
 	}
-	return !q.Save.IsZero() && q.Save == other.Save
+
+	q.fixes = append(q.fixes, part.fixes...) // only edits of the spec keep an edit of an object
+	if q.Edit.IsZero() {
+		q.Edit = part.Edit
+	} else {
+		q.Edit = q.Edit.Add("&& %s", part.Edit)
+	}
 }
 
 // Questions returns the audit's blockers as questions. It returns none unless answers can end all of them.
@@ -50,14 +73,12 @@ func (f Forecast) Questions(blockers []audit.Finding, t shell.Target) (all []Que
 			return nil
 		}
 
-		i := slices.IndexFunc(all, q.hasSameAnswers)
+		i := slices.IndexFunc(all, q.belongsTo)
 		if i < 0 {
 			all = append(all, q)
-			continue
+		} else {
+			all[i].add(q)
 		}
-		all[i].Findings = append(all[i].Findings, finding)
-		all[i].Remarks = lists.Union(all[i].Remarks, q.Remarks)
-		all[i].CanChange = all[i].CanChange && q.CanChange
 	}
 	return all
 }
@@ -69,17 +90,18 @@ func (f Forecast) questionAbout(finding audit.Finding, t shell.Target) Question 
 		return q
 	}
 
-	q.fix, q.Remarks, q.CanChange, q.Save = b.Fix, describeFailures(b), !b.IsImpossible(), b.SaveCommand(t)
+	q.Remarks, q.CanChange, q.Save = describeFailures(b), !b.IsImpossible(), b.SaveCommand(t)
 	if b.NodeSetting != nil {
 		q.Remarks = append(q.Remarks, describeLoss(b.Change)...)
 	}
 
 	switch {
 	case b.Fix == nil:
+		q.Unfixed = []audit.Finding{finding}
 	case b.Fix.Edit != nil:
-		q.Edit = b.Fix.Edit.Command(t)
+		q.fixes, q.Edit = []remedy.Fix{*b.Fix}, b.Fix.Edit.Command(t)
 	default:
-		q.LeaveAlone = b.Fix.LeaveAlone
+		q.fixes, q.LeaveAlone = []remedy.Fix{*b.Fix}, b.Fix.LeaveAlone
 	}
 	return q
 }
@@ -96,7 +118,11 @@ func describeLoss(c drift.Change) (sentences []string) {
 // Keep returns what keeps today's state for some of the forecast's questions: a draft of the state store with their edits, and their
 // lifecycle overrides. It changes nothing.
 func (f Forecast) Keep(ctx context.Context, st store.Store, cluster string, questions []Question) (edited store.Store, overrides string, err error) {
-	fixes := lists.Map(questions, func(q Question) remedy.Fix { return *q.fix })
+	var fixes []remedy.Fix
+	for _, q := range questions {
+		fixes = append(fixes, q.fixes...)
+	}
+
 	for _, args := range editsOf(fixes) {
 		st, err = preview.Edit(ctx, f.editor, st, cluster, args)
 		if err != nil {

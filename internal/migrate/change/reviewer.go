@@ -32,7 +32,8 @@ type Reviewer struct {
 
 	// API is the cluster's API. If it is nil, add-ons are not compared.
 	API liveaddons.API
-	// SkipAddons is called if the add-ons cannot be read, and reports whether to go on without them. Default: the review fails.
+	// SkipAddons is called if not all objects of the add-ons can be read, and reports whether to go on with the others. Default: the
+	// review fails.
 	SkipAddons func(ctx context.Context, cause error) bool
 
 	// Overrides are the lifecycle overrides of every update.
@@ -45,8 +46,8 @@ type Reviewer struct {
 	MayLackDigest func(image string) bool
 
 	addons         []addondiff.Addon
+	tester         *liveaddons.Tester // nil until the add-ons are read
 	credentials    []kops.CredentialChange
-	hasAddons      bool
 	hasCredentials bool
 }
 
@@ -64,6 +65,8 @@ type Answer struct {
 	preview.Result
 	// Changes are the differences of Result that kOps would apply, and the edits of add-ons that would be lost.
 	Changes []drift.Change
+	// Stuck are the add-ons that kOps cannot apply, today or after the update.
+	Stuck []drift.StuckAddon
 
 	update  Update
 	cluster drift.Cluster
@@ -93,7 +96,8 @@ func (r *Reviewer) Review(ctx context.Context, u Update) (Answer, error) {
 		return request.MayLackDigest(image) || slices.Contains(result.Undigested, image)
 	}
 
-	if changesAddons := result.Channel(r.Spec.Name) != nil; changesAddons {
+	changesAddons := result.Channel(r.Spec.Name) != nil
+	if changesAddons {
 		if err := r.readAddons(ctx); err != nil {
 			return Answer{}, err
 		}
@@ -102,8 +106,10 @@ func (r *Reviewer) Review(ctx context.Context, u Update) (Answer, error) {
 		return Answer{}, err
 	}
 
-	c := r.cluster()
-	return Answer{Result: result, Changes: c.Changes(result), update: u, cluster: c}, nil
+	a := Answer{Result: result, update: u, cluster: r.cluster()}
+	a.cluster.Outcomes, a.Stuck = r.tryAddons(ctx, result)
+	a.Changes = a.cluster.Changes(result)
+	return a, nil
 }
 
 // newRequest asks for the preview of an update.
@@ -127,32 +133,6 @@ func (r *Reviewer) cluster() drift.Cluster {
 		Name: r.Spec.Name, Spec: r.Features, Cloud: r.Seen.Cloud,
 		Edited: len(r.Unapplied) > 0, Addons: r.addons, Credentials: r.credentials,
 	}
-}
-
-// An AddonError reports that it is unknown whether an update would undo an edit of an add-on.
-type AddonError struct{ Err error }
-
-// editsOfAddons is what cannot be checked without the add-ons' objects.
-const editsOfAddons = "the edits of add-ons in the cluster, which an update undoes"
-
-func (e *AddonError) Error() string { return editsOfAddons + ": " + e.Err.Error() }
-
-func (e *AddonError) Unwrap() error { return e.Err }
-
-// readAddons reads the objects of the add-ons, once.
-func (r *Reviewer) readAddons(ctx context.Context) error {
-	if r.hasAddons || r.API == nil {
-		return nil
-	}
-
-	addons, err := liveaddons.Read(ctx, r.API, r.Store, r.Spec.Name)
-	if err != nil {
-		if r.SkipAddons == nil || !r.SkipAddons(ctx, err) {
-			return &AddonError{err}
-		}
-	}
-	r.addons, r.hasAddons = addons, true
-	return nil
 }
 
 // readCredentials finds the credentials that the operator has asked to replace, once.

@@ -1,8 +1,15 @@
 // Package addondiff finds what people have edited in the objects of kOps's add-ons, and what a new manifest would undo of that.
 //
-// kOps applies an add-on whenever its manifest changes, with server-side apply and force. That overwrites every field that the manifest
-// has. It first takes over the fields that kubectl edit and kubectl apply have written, so it removes those that the manifest lacks. Fields
-// that other programs have added stay (v1.36.2:channels/pkg/channels/clientapplier.go, and pkg/applylib/applyset/managedfields.go).
+// kOps applies an add-on whenever its manifest changes (v1.36.2:channels/pkg/channels/addon.go, and pkg/applylib/applyset). It
+//
+//  1. takes over the fields that kubectl edit and kubectl apply have written,
+//  2. applies each object with server-side apply and force, and
+//  3. prunes the objects that have the add-on's labels, and that the manifest lacks.
+//
+// Only the API server knows what step 2 makes of an object, and tells it in a dry run. That is an [Outcome]. This package has a model of
+// steps 1 and 3, which no dry run shows, and [Predict] is its model of step 2 for an object without a dry run.
+//
+// [Addon.Lost] compares an object with today's manifest to find the edits, and with its outcome to find those that are lost.
 //
 // The package is pure. An [Edit] has values as they are, which may be secret.
 package addondiff
@@ -12,6 +19,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster/addons"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Addon is an entry of the state store's channel, with what the cluster has of it.
@@ -21,8 +29,38 @@ type Addon struct {
 	Objects []Object
 	// Applied means that the cluster has recorded this very manifest as applied. Only then has somebody removed what is missing.
 	Applied bool
+	// Behind means that the cluster has recorded another manifest, so that kOps tries to apply this one every minute. New means that it
+	// has recorded none.
+	Behind, New bool
+	// Overdue means that kOps has had enough time to apply the manifest.
+	Overdue bool
 	// Live has the objects of the manifest that exist, and those that have the labels by which kOps prunes the add-on.
 	Live map[ID]Object
+	// Unread has the objects of the manifest that the user may not read.
+	Unread map[ID]bool
+}
+
+// Manifest is an add-on as an update would leave it.
+type Manifest struct {
+	addons.Addon
+	Objects []Object
+	// IsGuess means that kOps's preview does not tell the objects for certain.
+	IsGuess bool
+}
+
+// prunes reports whether kOps deletes an object that the manifest lacks.
+func (m Manifest) prunes(id ID, live Object) bool {
+	if live.Addon() != m.Name {
+		return false
+	}
+
+	for _, k := range m.Prune.Kinds {
+		isInNamespace := len(k.Namespaces) == 0 || slices.Contains(k.Namespaces, id.Namespace)
+		if k.Group == id.Group && k.Kind == id.Kind && isInNamespace {
+			return true
+		}
+	}
+	return false
 }
 
 // An Edit is something that a person has changed, and that a new manifest would undo.
@@ -37,36 +75,109 @@ type Edit struct {
 	Original any
 	// WithObject means that the update would delete the whole object.
 	WithObject bool
+
+	// dropped is the whole value in the cluster, if the next manifest has none at the path.
+	dropped any
 }
 
-// Lost returns the edits that would be undone if kOps applied the objects of next in place of the add-on's.
-func (a Addon) Lost(next Manifest) (edits []Edit) {
-	today, after := byID(a.Objects), byID(next.Objects)
+// Identity returns the two values by which stored checksums know the edit.
+func (e Edit) Identity() (today, next any) {
+	if e.dropped != nil {
+		return e.dropped, nil
+	}
+	return e.Today, e.Next
+}
+
+// Lost returns the edits that would be undone if kOps applied the objects of next in place of the add-on's. An object that outcomes
+// lacks gets that of [Predict].
+func (a Addon) Lost(next Manifest, outcomes map[ID]Outcome) (edits []Edit) {
+	if a.New {
+		return nil
+	}
+
+	today, wanted := byID(a.Objects), byID(next.Objects)
 	for _, id := range slices.SortedFunc(maps.Keys(a.Live), ID.compare) {
-		live, isPruned := a.Live[id], after[id] == nil && next.prunes(id, a.Live[id])
+		live := a.Live[id]
+		isPruned := wanted[id] == nil && next.prunes(id, live)
 		switch {
-		case today[id] == nil && isPruned && live.wasCreatedByHand():
-			edits = append(edits, Edit{Object: id, Today: id.Name, WithObject: true})
-		case today[id] != nil && (after[id] != nil || isPruned):
-			c := comparison{id: id, applied: a.Applied, deletes: isPruned, managers: managersOf(live)}
-			c.compare(nil, c.managers, today[id].fields(), live.fields(), after[id].fields())
-			edits = append(edits, c.edits...)
+		case isPruned && today[id] == nil:
+			if a.wasCreatedByHand(id, live) {
+				edits = append(edits, Edit{Object: id, Today: id.Name, WithObject: true})
+			}
+		case isPruned:
+			edits = append(edits, a.lostWithObject(id, today[id], len(next.Objects) == 0)...)
+		case today[id] != nil && wanted[id] != nil:
+			edits = append(edits, a.lostInObject(id, today[id], wanted[id], outcomes)...)
 		}
 	}
+
 	for _, o := range a.Objects {
-		if id := o.ID(); a.Applied && a.Live[id] == nil && after[id] != nil && id.Kind != "Job" { // which may delete itself
+		id := o.ID()
+		wasDeleted := a.Applied && a.Live[id] == nil && !a.Unread[id] && id.Kind != "Job" // which may delete itself
+		if wasDeleted && wanted[id] != nil && outcomes[id].Refusal == nil {
 			edits = append(edits, Edit{Object: id, Next: id.Name})
 		}
 	}
 	return edits
 }
 
+// lostInObject returns the lost edits of an object that both manifests have. There are none if kOps cannot apply the object.
+func (a Addon) lostInObject(id ID, today, next Object, outcomes map[ID]Outcome) []Edit {
+	live := a.Live[id]
+	outcome, isKnown := outcomes[id]
+	switch {
+	case a.IsRecreated(next):
+		outcome = Outcome{Object: next}
+	case !isKnown:
+		outcome = Predict(live, next)
+	}
+	if outcome.Refusal != nil {
+		return nil
+	}
+
+	c := a.newComparison(id)
+	c.compare(field{by: c.managers, today: today.fields(), live: live.fields(), next: next.fields(), after: outcome.Object.fields()})
+	return c.edits
+}
+
+// lostWithObject returns the edits of an object that kOps prunes. If the whole add-on is removed, they are only those that the operator
+// would miss.
+func (a Addon) lostWithObject(id ID, today Object, removesAddon bool) (edits []Edit) {
+	c := a.newComparison(id)
+	c.deletes = true
+	c.compare(field{by: c.managers, today: today.fields(), live: a.Live[id].fields()})
+
+	for _, e := range c.edits {
+		if !removesAddon || e.wouldBeMissed() {
+			edits = append(edits, e)
+		}
+	}
+	return edits
+}
+
+// IsRecreated reports whether a run deletes an object before kOps applies it, because it has another selector in the next manifest.
+func (a Addon) IsRecreated(next Object) bool {
+	live := a.Live[next.ID()]
+	isWorkload := next.ID().Kind == "Deployment" || next.ID().Kind == "DaemonSet"
+	if live == nil || !isWorkload || !kops.ChangesSelectors(a.Name) {
+		return false
+	}
+	return !matches("", next.at("spec", "selector"), live.at("spec", "selector"))
+}
+
 // Has reports whether the cluster already has every change that leads from one manifest of the add-on to another.
 func (a Addon) Has(from, to []Object) bool {
+	if len(from) != len(to) {
+		return false
+	}
+
 	before := byID(from)
-	return len(from) == len(to) && !slices.ContainsFunc(to, func(o Object) bool {
-		return !hasChange("", before[o.ID()].fields(), o.fields(), a.Live[o.ID()].fields())
-	})
+	for _, o := range to {
+		if !hasChange("", before[o.ID()].fields(), o.fields(), a.Live[o.ID()].fields()) {
+			return false
+		}
+	}
+	return true
 }
 
 // hasChange reports whether the live value of a field has whatever differs between two manifests.
@@ -74,23 +185,18 @@ func hasChange(key string, from, to, live any) bool {
 	if matches(key, from, to) {
 		return true
 	}
+
 	before, after, now := membersByName(from), membersByName(to), membersByName(live)
 	if after == nil || now == nil {
 		added, removed, isList := changedItems(from, to, live)
-		return isList && len(added)+len(removed) == 0 || matches(key, to, live)
+		hasItems := isList && len(added)+len(removed) == 0
+		return hasItems || matches(key, to, live)
 	}
-	return !slices.ContainsFunc(keysOf(before, after), func(key string) bool { return !hasChange(key, before[key], after[key], now[key]) })
-}
 
-// membersByName returns those of a map, or of a list whose items all have a name. It is nil for any other value.
-func membersByName(value any) map[string]any {
-	if members, isMap := value.(map[string]any); isMap {
-		return members
+	for _, member := range keysOf(before, after) {
+		if !hasChange(member, before[member], after[member], now[member]) {
+			return false
+		}
 	}
-	items, _ := value.([]any)
-	members := byKey(items, []string{"name"})
-	if _, lacksName := members[""]; lacksName || len(items) == 0 || len(members) < len(items) {
-		return nil
-	}
-	return members
+	return true
 }

@@ -3,8 +3,6 @@ package addondiff
 import (
 	"slices"
 	"strings"
-
-	"github.com/muster-dev/muster/internal/cluster/addons"
 )
 
 // Path leads to a field. Each element is the key of a map, or in brackets that of an item of a list.
@@ -12,7 +10,8 @@ type Path []string
 
 // String returns the path without the levels that every pod template has.
 func (p Path) String() string {
-	return strings.TrimPrefix(strings.ReplaceAll(strings.Join(p, "."), ".[", "["), "spec.template.spec.")
+	joined := strings.ReplaceAll(strings.Join(p, "."), ".[", "[")
+	return strings.TrimPrefix(joined, "spec.template.spec.")
 }
 
 // Last returns the key of the field; empty for the whole object.
@@ -23,15 +22,24 @@ func (p Path) Last() string {
 	return p[len(p)-1]
 }
 
-// ignoredKeys are those of fields that only tools write. Muster itself removes the label while it keeps dns-controller.
-var ignoredKeys = []string{
-	"caBundle", "deployment.kubernetes.io/revision", "deprecated.daemonset.template.generation", "kubectl.kubernetes.io/last-applied-configuration",
-	"kubectl.kubernetes.io/restartedAt", "kubernetes.io/change-cause", addons.ManagedByLabel,
+func (p Path) with(key string) Path { return append(slices.Clone(p), key) }
+
+// A field is one place in an object, with each value that it has or will have. A value is nil if there is none.
+type field struct {
+	path Path
+	by   managers
+	// today and next are the values of the two manifests.
+	today, next any
+	// live is the value in the cluster, and after is what kOps makes of it.
+	live, after any
+	// isMoved means that next and after are from another path, because the next manifest renames the field's container.
+	isMoved bool
 }
 
 // A comparison collects the lost edits of one object.
 type comparison struct {
-	id ID
+	id   ID
+	live Object
 	// applied is [Addon.Applied], and deletes is true if the update deletes the object.
 	applied, deletes bool
 	// managers are those of the whole object. There are none if somebody has cleared them.
@@ -39,79 +47,180 @@ type comparison struct {
 	edits    []Edit
 }
 
-// compare compares a field of today's manifest, the live object and the next manifest. by are the field's managers.
-func (c *comparison) compare(path Path, by managers, today, live, next any) {
-	key := path.Last()
-	add := func(live, next any) {
-		c.edits = append(c.edits, Edit{Object: c.id, Path: slices.Clone(path), Original: today, Today: live, Next: next, WithObject: c.deletes})
+func (a Addon) newComparison(id ID) *comparison {
+	return &comparison{id: id, live: a.Live[id], applied: a.Applied, managers: managersOf(a.Live[id])}
+}
+
+// compare adds the lost edits of a field and of its parts.
+func (c *comparison) compare(f field) {
+	key := f.path.Last()
+	if isWrittenByTools(key, f.today) {
+		return
 	}
+
+	if f.live == nil {
+		comesBack := !isEmpty(f.next) && f.after != nil
+		if comesBack && c.wasRemoved(f) {
+			c.add(f, nil, f.next)
+		}
+		return
+	}
+
+	if c.isLostAddition(f) {
+		c.add(f, f.live, nil)
+		return
+	}
+	if c.compareMembers(f) || c.compareItems(f) {
+		return
+	}
+
+	isEdited := !matches(key, f.today, f.live) && c.wasWrittenByHand(f)
+	if !isEdited || matches(key, f.after, f.live) {
+		return
+	}
+
+	added, removed, isList := changedItems(f.today, f.live, f.next)
 	switch {
-	case slices.Contains(ignoredKeys, key):
-	case live == nil:
-		if c.wasRemoved(by, today) && !isEmpty(next) {
-			add(nil, next)
-		}
-	case today == nil && next == nil && !matches(key, nil, live) && c.isRemoved(by):
-		add(live, nil)
-	case c.compareParts(path, by, today, live, next):
-	case matches(key, today, live), matches(key, next, live):
-	case !c.wasWrittenByHand(by, today):
-	case next == nil:
-		if c.isRemoved(by) {
-			add(live, nil)
-		}
-	default:
-		if added, removed, isList := changedItems(today, live, next); !isList {
-			add(live, next)
-		} else if len(added)+len(removed) > 0 {
-			add(added, removed)
-		}
+	case !isList:
+		c.add(f, f.live, f.next)
+	case len(added)+len(removed) > 0:
+		c.add(f, added, removed)
 	}
 }
 
-// compareParts compares the members of a map or the items of a list. It does nothing, and returns false, if the field is written as a whole.
-func (c *comparison) compareParts(path Path, by managers, today, live, next any) bool {
-	if now, isMap := live.(map[string]any); isMap && !by.writeAsAWhole() {
-		before, _ := today.(map[string]any)
-		after, _ := next.(map[string]any)
-		for _, key := range keysOf(before, now) {
-			c.compare(append(path, key), by.ofMember(key), before[key], now[key], after[key])
-		}
-		return true
+func (c *comparison) add(f field, today, next any) {
+	e := Edit{Object: c.id, Path: f.path, Original: f.today, Today: today, Next: next, WithObject: c.deletes}
+	if f.next == nil || f.isMoved {
+		e.dropped = f.live
 	}
-	keys, managers := by.ofItems()
-	if _, isList := live.([]any); isList && len(c.managers) == 0 && membersByName(live) != nil {
-		keys = []string{"name"}
-	}
-	if keys == nil {
+	c.edits = append(c.edits, e)
+}
+
+// compareMembers compares those of a map. It returns false if the field is no map, or is written as a whole.
+func (c *comparison) compareMembers(f field) bool {
+	live, isMap := f.live.(map[string]any)
+	if !isMap || f.by.writeAsAWhole() {
 		return false
 	}
-	before, now, after := byKey(today, keys), byKey(live, keys), byKey(next, keys)
-	for _, key := range keysOf(before, now) {
-		c.compare(append(path, "["+key+"]"), managers[key], before[key], now[key], after[key])
+
+	today, next, after := asMap(f.today), asMap(f.next), asMap(f.after)
+	for _, key := range keysOf(today, live) {
+		if today[key] == nil && c.isCopiedByDefault(key, live) {
+			continue
+		}
+		c.compare(field{
+			path: f.path.with(key), by: f.by.ofMember(key), isMoved: f.isMoved,
+			today: today[key], live: live[key], next: next[key], after: after[key],
+		})
 	}
 	return true
 }
 
-// wasWrittenByHand reports whether a live value that differs from today's manifest is a person's, and neither a default nor what a webhook
-// or a controller has set. A field has no manager after kubectl scale has set it to 0, or after somebody has cleared all managers.
-func (c *comparison) wasWrittenByHand(by managers, today any) bool {
-	if len(by) == 0 {
-		return c.applied && today != nil
+// isCopiedByDefault is [isCopy], except that the API server has only ever given host ports to a pod in the host's network.
+func (c *comparison) isCopiedByDefault(key string, members map[string]any) bool {
+	if key == "hostPort" && c.live.at("spec", "template", "spec", "hostNetwork") != true {
+		return false
 	}
-	return slices.ContainsFunc(by, manager.isPerson)
+	return isCopy(key, members)
+}
+
+// compareItems compares those of a list. It returns false if the field is no list, or is written as a whole.
+func (c *comparison) compareItems(f field) bool {
+	keys, managers := f.by.ofItems()
+	if len(c.managers) == 0 {
+		keys = usualKeys(f.path.Last(), f.live)
+	}
+	if keys == nil {
+		return false
+	}
+
+	today, live, next, after := byKey(f.today, keys), byKey(f.live, keys), byKey(f.next, keys), byKey(f.after, keys)
+	oldName, newName := renamedContainer(f.path, today, next)
+	for _, key := range keysOf(today, live) {
+		item := field{
+			path: f.path.with("[" + key + "]"), by: managers[key], isMoved: f.isMoved,
+			today: today[key], live: live[key], next: next[key], after: after[key],
+		}
+		if key == oldName && newName != "" && item.live != nil && item.after == nil {
+			item.next, item.after, item.isMoved = next[newName], after[newName], true
+		}
+		c.compare(item)
+	}
+	return true
+}
+
+// renamedContainer returns the two names of a container, if it is the only one that either manifest lacks. Both are empty otherwise.
+func renamedContainer(list Path, today, next map[string]any) (oldName, newName string) {
+	if list.Last() != "containers" {
+		return "", ""
+	}
+
+	var gone, added []string
+	for _, name := range keysOf(today, next) {
+		switch {
+		case next[name] == nil:
+			gone = append(gone, name)
+		case today[name] == nil:
+			added = append(added, name)
+		}
+	}
+
+	if len(gone) != 1 || len(added) != 1 {
+		return "", ""
+	}
+	return gone[0], added[0]
+}
+
+// isLostAddition reports whether people have added a field that neither manifest has, and whether the update removes all of it.
+func (c *comparison) isLostAddition(f field) bool {
+	if f.today != nil || f.next != nil || f.after != nil {
+		return false
+	}
+	if matches(f.path.Last(), nil, withoutWhatToolsWrite(f.live)) {
+		return false
+	}
+
+	for _, m := range f.by {
+		becomesKopsField := m.isKops() && !c.deletes
+		if !c.isPerson(m) && !becomesKopsField {
+			return false
+		}
+	}
+	return slices.ContainsFunc(f.by, c.isPerson)
+}
+
+// wasWrittenByHand reports whether a live value that differs from today's manifest is a person's, and neither a default nor what a
+// webhook, a controller or an older kOps has set.
+func (c *comparison) wasWrittenByHand(f field) bool {
+	if slices.ContainsFunc(f.by, c.isPerson) {
+		return true
+	}
+
+	for _, m := range f.by {
+		if !m.isAnonymous() {
+			return false
+		}
+	}
+
+	// Nobody is known to have written the field, as after kubectl scale has set it to 0. If kOps has applied another value, somebody
+	// has changed that since. Otherwise, it may be left from an older manifest.
+	return c.applied && f.today != nil
+}
+
+// isPerson is [manager.isPerson], except for kubectl apply on an object that no later kOps has applied than those that ran that command.
+// Unless the cluster has today's manifest, the values may be those of an older one.
+func (c *comparison) isPerson(m manager) bool {
+	mayBeOlderKops := m.name == clientSideApply && !c.applied && !c.managers.includeKops()
+	return m.isPerson() && !mayBeOlderKops
 }
 
 // wasRemoved reports whether somebody has removed a field that today's manifest has and the live object lacks. kOps remains the manager of
 // a field that the API server has left out, such as a false value, or one of a feature that is turned off.
-func (c *comparison) wasRemoved(by managers, today any) bool {
-	return c.applied && !isEmpty(today) && !by.includeKops() && (c.managers.includeKops() || !matches("", today, nil))
-}
-
-// isRemoved reports whether a person has written a field, and whether the update removes it if the next manifest lacks it.
-func (c *comparison) isRemoved(by managers) bool {
-	if c.deletes {
-		return len(by) > 0 && !slices.ContainsFunc(by, func(m manager) bool { return !m.isPerson() })
+func (c *comparison) wasRemoved(f field) bool {
+	if !c.applied || isEmpty(f.today) || f.by.includeKops() {
+		return false
 	}
-	return slices.ContainsFunc(by, manager.isPerson) && !slices.ContainsFunc(by, func(m manager) bool { return !m.isTakenOver() })
+
+	isZero := matches("", f.today, nil)
+	return c.managers.includeKops() || !isZero
 }

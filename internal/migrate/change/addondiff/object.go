@@ -9,7 +9,6 @@ import (
 	"io"
 	"maps"
 	"path"
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -50,8 +49,7 @@ func (o Object) Addon() string {
 func (o Object) at(keys ...string) (value any) {
 	value = map[string]any(o)
 	for _, key := range keys {
-		members, _ := value.(map[string]any)
-		value = members[key]
+		value = asMap(value)[key]
 	}
 	return value
 }
@@ -66,27 +64,30 @@ func (o Object) fields() any {
 	if o == nil {
 		return nil
 	}
+
 	fields := maps.Clone(o)
 	fields["metadata"] = map[string]any{"labels": o.at("metadata", "labels"), "annotations": o.at("metadata", "annotations")}
-	if plain, ok := o["stringData"].(map[string]any); ok {
+	for _, key := range []string{"apiVersion", "kind", "status", "stringData"} {
+		delete(fields, key)
+	}
+
+	plain := asMap(o["stringData"])
+	if plain != nil {
 		data := map[string]any{}
-		encoded, _ := o["data"].(map[string]any)
-		maps.Copy(data, encoded)
+		maps.Copy(data, asMap(o["data"]))
 		for key := range plain {
 			data[key] = base64.StdEncoding.EncodeToString([]byte(o.text("stringData", key)))
 		}
 		fields["data"] = data
 	}
-	for _, key := range []string{"apiVersion", "kind", "status", "stringData"} {
-		delete(fields, key)
-	}
 	return map[string]any(fields)
 }
 
-// wasCreatedByHand tells a copy that a person has made, such as with kubectl expose, from what kOps or a controller has created.
-func (o Object) wasCreatedByHand() bool {
-	managers := managersOf(o)
-	return o.at("metadata", "ownerReferences") == nil && !managers.includeKops() && slices.ContainsFunc(managers, manager.isPerson)
+// withFields returns an object of the same kind that has other [Object.fields].
+func (o Object) withFields(fields any) Object {
+	other := Object{"apiVersion": o["apiVersion"], "kind": o["kind"]}
+	maps.Copy(other, asMap(fields))
+	return other
 }
 
 func byID(objects []Object) map[ID]Object {
@@ -97,17 +98,25 @@ func byID(objects []Object) map[ID]Object {
 	return all
 }
 
+// Object returns the object of today's manifest that has an ID; nil if there is none.
+func (a Addon) Object(id ID) Object { return byID(a.Objects)[id] }
+
 // Parse returns the objects of a manifest.
 func Parse(manifest []byte) (objects []Object, _ error) {
-	for decoder := yaml.NewDecoder(bytes.NewReader(manifest)); ; {
+	decoder := yaml.NewDecoder(bytes.NewReader(manifest))
+	for {
 		var document any
-		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
 			return objects, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, errors.New("it is not YAML") // the parser's error may quote a secret
 		}
+
 		var o Object
-		if data, err := json.Marshal(document); err != nil || json.Unmarshal(data, &o) != nil {
+		data, err := json.Marshal(document)
+		if err != nil || json.Unmarshal(data, &o) != nil {
 			return nil, errors.New("one of its documents is no object of Kubernetes")
 		}
 		if o.text("kind") != "" {
@@ -116,15 +125,10 @@ func Parse(manifest []byte) (objects []Object, _ error) {
 	}
 }
 
-// Manifest is an add-on as an update would leave it.
-type Manifest struct {
-	addons.Addon
-	Objects []Object
-}
-
-// prunes reports whether kOps deletes an object that the manifest lacks.
-func (m Manifest) prunes(id ID, live Object) bool {
-	return live.Addon() == m.Name && slices.ContainsFunc(m.Prune.Kinds, func(k addons.PrunedKind) bool {
-		return k.Group == id.Group && k.Kind == id.Kind && (len(k.Namespaces) == 0 || slices.Contains(k.Namespaces, id.Namespace))
-	})
+// DefinedGroup returns the API group that a CustomResourceDefinition adds a kind to; empty for any other object.
+func (o Object) DefinedGroup() string {
+	if o.text("kind") != "CustomResourceDefinition" {
+		return ""
+	}
+	return o.text("spec", "group")
 }

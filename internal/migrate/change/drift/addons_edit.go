@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 )
@@ -76,8 +77,12 @@ const anyVariable = "*"
 func (c Cluster) editForAddon(lost addondiff.Edit) (e Edit, ok bool) {
 	name, settings := settingsOf(lost)
 	s := addonSections[name]
+
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		switch value := settings[key]; {
+		value := settings[key]
+		switch {
+		case key == "Corefile" && corefileSecret.MatchString(value):
+			return e, false
 		case key == "--nodes" && len(settings) == 1:
 			return c.editOfSizes(value)
 		case s.fields[key] != "":
@@ -85,9 +90,6 @@ func (c Cluster) editForAddon(lost addondiff.Edit) (e Edit, ok bool) {
 		case s.fields[anyVariable] != "" && slices.Contains(lost.Path, "env") && !secretKey.MatchString(key):
 			e.set = append(e.set, "spec."+s.path+"."+s.fields[anyVariable]+"="+key+"="+value)
 		default:
-			return e, false
-		}
-		if key == "Corefile" && corefileSecret.MatchString(settings[key]) {
 			return e, false
 		}
 	}
@@ -102,15 +104,20 @@ func settingsOf(lost addondiff.Edit) (name string, settings map[string]string) {
 	if lost.Object.Kind == "ConfigMap" && len(path) == 2 && isText {
 		return lost.Object.Name, map[string]string{path.Last(): text}
 	}
+
 	at := slices.IndexFunc(path, func(key string) bool { return key == "containers" || key == "initContainers" })
 	if at < 0 || at+2 >= len(path) {
 		return "", nil
 	}
 	name, path = strings.Trim(path[at+1], "[]"), path[at+2:]
-	if variable, ok := lost.Today.(map[string]any); ok && path[0] == "env" {
+
+	variable, isMap := lost.Today.(map[string]any)
+	if isMap && path[0] == "env" {
 		text, isText = variable["value"].(string)
 	}
-	switch items, isList := lost.Today.([]any); {
+
+	items, isList := lost.Today.([]any)
+	switch {
 	case isText && path[0] == "env":
 		return name, map[string]string{strings.Trim(path[1], "[]"): text}
 	case isText:
@@ -129,16 +136,22 @@ var groupSizes = regexp.MustCompile(`^(\d+):(\d+):(\S+)$`)
 
 // editOfSizes returns the edit that gives an instance group the sizes of Cluster Autoscaler's flag --nodes.
 func (c Cluster) editOfSizes(flag string) (e Edit, ok bool) {
-	m := groupSizes.FindStringSubmatch(flag)
-	if m == nil || c.Cloud == nil {
+	match := groupSizes.FindStringSubmatch(flag)
+	if match == nil || c.Cloud == nil {
 		return e, false
 	}
-	g, _ := lists.Find(c.Cloud.Groups, func(g cloud.Group) bool { return g.ID == m[3] })
-	for _, group := range c.Spec.Groups {
-		for i, field := range []string{"minSize", "maxSize"} {
-			if group.Name == g.Name && group.Spec.At(field).Text() != m[1+i] {
-				e.group, e.set = g.Name, append(e.set, "spec."+field+"="+m[1+i])
-			}
+	sizes, id := map[string]string{"minSize": match[1], "maxSize": match[2]}, match[3]
+
+	inCloud, _ := lists.Find(c.Cloud.Groups, func(g cloud.Group) bool { return g.ID == id })
+	group, found := lists.Find(c.Spec.Groups, func(g kops.InstanceGroup) bool { return g.Name == inCloud.Name })
+	if !found {
+		return e, false
+	}
+
+	e.group = group.Name
+	for _, field := range []string{"minSize", "maxSize"} {
+		if group.Spec.At(field).Text() != sizes[field] {
+			e.set = append(e.set, "spec."+field+"="+sizes[field])
 		}
 	}
 	return e, len(e.set) > 0

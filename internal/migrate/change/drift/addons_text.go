@@ -22,10 +22,15 @@ func describeLostEdit(e addondiff.Edit) string {
 	case len(e.Path) == 0:
 		return "create it again, although it was deleted in the cluster"
 	}
+
 	today, next := e.Today, e.Next
-	if a, b := linesOfText(today), linesOfText(e.Original); len(a)+len(b) > 2 && !slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b))) {
-		today, next = onlyIn(a, b), onlyIn(b, a)
+	edited, original := linesOfText(e.Today), linesOfText(e.Original)
+	hasSeveralLines := len(edited)+len(original) > 2
+	hasSameLines := slices.Equal(slices.Sorted(slices.Values(edited)), slices.Sorted(slices.Values(original)))
+	if hasSeveralLines && !hasSameLines {
+		today, next = onlyIn(edited, original), onlyIn(original, edited)
 	}
+
 	text := "an edit of " + e.Path.String() + " in the cluster" + describeChange(describeField(e, today), describeField(e, next))
 	if e.WithObject {
 		return "delete it, and with it " + text
@@ -40,47 +45,64 @@ func linesOfText(value any) []string {
 
 // onlyIn returns the lines of a text that another lacks, or has less often.
 func onlyIn(lines, others []string) string {
-	others = slices.Clone(others)
-	return strings.Join(slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
-		i := slices.Index(others, line)
-		if i >= 0 {
-			others = slices.Delete(others, i, i+1)
+	unmatched := slices.Clone(others)
+	var rest []string
+	for _, line := range lines {
+		i := slices.Index(unmatched, line)
+		if i < 0 {
+			rest = append(rest, line)
+		} else {
+			unmatched = slices.Delete(unmatched, i, i+1)
 		}
-		return i >= 0
-	}), "\n") + "\n"
+	}
+	return strings.Join(rest, "\n") + "\n"
 }
 
 const notShown = "(not shown)"
 
 // describeField returns a value of an edit on one line.
 func describeField(e addondiff.Edit, value any) string {
-	switch text := describeMember(e, e.Path, value); {
+	text := describeMember(e.Object, e.Path, value)
+	switch {
 	case text == "":
 		return "nothing"
 	case e.Object.Kind == "Secret":
 		return notShown
-	default:
-		return humanize.Clip(text, maxValue)
 	}
+	return humanize.Clip(text, maxValue)
 }
 
-func describeMember(e addondiff.Edit, path addondiff.Path, value any) string {
+func describeMember(id addondiff.ID, path addondiff.Path, value any) string {
 	switch value := value.(type) {
 	case nil:
 		return ""
 	case []any:
-		return strings.Join(lists.Map(value, func(item any) string { return describeMember(e, path, item) }), ", ")
-	case map[string]any:
-		if name, ok := value["name"].(string); ok && !strings.HasPrefix(path.Last(), "[") {
-			path = slices.Concat(path, []string{"[" + name + "]"})
+		var items []string
+		for _, item := range value {
+			items = append(items, describeMember(id, path, item))
 		}
-		return "{" + strings.Join(lists.Map(slices.Sorted(maps.Keys(value)), func(key string) string {
-			return key + ": " + cmp.Or(describeMember(e, slices.Concat(path, []string{key}), value[key]), "nothing")
-		}), ", ") + "}"
+		return strings.Join(items, ", ")
+	case map[string]any:
+		return describeMap(id, path, value)
 	case string:
-		return describeString(e.Object, path, value)
+		return describeString(id, path, value)
 	}
 	return fmt.Sprint(value)
+}
+
+func describeMap(id addondiff.ID, path addondiff.Path, members map[string]any) string {
+	name, hasName := members["name"].(string)
+	pathHasName := strings.HasPrefix(path.Last(), "[")
+	if hasName && !pathHasName {
+		path = slices.Concat(path, []string{"[" + name + "]"})
+	}
+
+	var parts []string
+	for _, key := range slices.Sorted(maps.Keys(members)) {
+		text := describeMember(id, slices.Concat(path, []string{key}), members[key])
+		parts = append(parts, key+": "+cmp.Or(text, "nothing"))
+	}
+	return "{" + strings.Join(parts, ", ") + "}"
 }
 
 var (
@@ -96,12 +118,15 @@ func describeString(id addondiff.ID, path addondiff.Path, text string) string {
 	if key == "value" && len(path) > 1 { // that of a variable
 		key = strings.Trim(path[len(path)-2], "[]")
 	}
-	isFree := path.Last() != "name" && !slices.Contains(path, "valueFrom") && slices.ContainsFunc(path, func(key string) bool { return slices.Contains(freeText, key) })
-	isList := key == "args" || key == "command"
-	if flag, value, isFlag := strings.Cut(text, "="); isList && isFlag && isFlagName(flag) {
+
+	isArgument := key == "args" || key == "command"
+	flag, value, hasValue := strings.Cut(text, "=")
+	if isArgument && hasValue && isFlagName(flag) {
 		return flag + "=" + describeString(id, slices.Concat(path, []string{flag}), value)
 	}
-	switch lines := linesOfText(text); {
+
+	lines := linesOfText(text)
+	switch {
 	case strings.HasSuffix(text, "\n") && len(lines) == 0:
 		return ""
 	case key == "Corefile":
@@ -110,11 +135,26 @@ func describeString(id addondiff.ID, path addondiff.Path, text string) string {
 		return describeLines(lines)
 	case text == "":
 		return `""`
-	case !isFree, isList && isFlagName(text), !secretKey.MatchString(key) && (plainValue.MatchString(text) || word.MatchString(text) && isPublic(key)):
+	}
+
+	isBareFlag := isArgument && isFlagName(text)
+	looksHarmless := plainValue.MatchString(text) || word.MatchString(text) && isPublic(key)
+	if !isFreeText(path) || isBareFlag || looksHarmless && !secretKey.MatchString(key) {
 		return redact.Text(shortenDigests(text))
 	}
 	return notShown
 }
+
+// isFreeText reports whether a field can have any text of the operator's.
+func isFreeText(path addondiff.Path) bool {
+	if path.Last() == "name" || slices.Contains(path, "valueFrom") {
+		return false
+	}
+	return slices.ContainsFunc(path, func(key string) bool { return slices.Contains(freeText, key) })
+}
+
+// publicFlag matches the flags of controllers that name a policy of the cloud's, such as --default-ssl-policy.
+var publicFlag = regexp.MustCompile(`^--[a-z-]+-policy$`)
 
 var isFlagName = regexp.MustCompile(`^--?[a-z][a-z0-9.-]{0,60}$`).MatchString
 
@@ -125,14 +165,18 @@ func isPublic(key string) bool {
 			return true
 		}
 	}
-	return publicKey.MatchString(key)
+	return publicKey.MatchString(key) || publicFlag.MatchString(key)
 }
 
 func describeCorefileLine(line string) string {
-	if directive, _, _ := strings.Cut(line, " "); corefileSecret.MatchString(line) && word.MatchString(directive) && len(directive) < len("aws_access_key_id") {
-		return directive + " " + notShown
-	} else if corefileSecret.MatchString(line) {
-		return notShown
+	if !corefileSecret.MatchString(line) {
+		return redact.Text(line)
 	}
-	return redact.Text(line)
+
+	directive, _, _ := strings.Cut(line, " ")
+	isPlainWord := word.MatchString(directive) && len(directive) < len("aws_access_key_id")
+	if isPlainWord {
+		return directive + " " + notShown
+	}
+	return notShown
 }

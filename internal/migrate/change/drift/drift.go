@@ -28,6 +28,8 @@ type Cluster struct {
 	Edited bool
 	// Addons are those that the cluster's API has shown; usually all.
 	Addons []addondiff.Addon
+	// Outcomes are what the API server makes of the objects of their next manifests. It may lack any of them.
+	Outcomes map[addondiff.ID]addondiff.Outcome
 	// Credentials are those that the operator has asked to replace.
 	Credentials []kops.CredentialChange
 }

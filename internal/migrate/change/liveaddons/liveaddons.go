@@ -1,4 +1,5 @@
-// Package liveaddons reads kOps's add-ons from the state store, and their objects from the cluster's API. It only reads.
+// Package liveaddons asks a cluster's API server about kOps's add-ons. [Read] returns their objects as they are, and a [Tester] finds out
+// what the next manifests would make of them. It changes nothing: it only reads, and makes server-side dry runs.
 package liveaddons
 
 import (
@@ -6,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"path"
 	"slices"
@@ -15,7 +17,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/addons"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 )
 
@@ -24,12 +25,16 @@ const (
 	timeout = 3 * time.Minute
 	// maxResponse bounds one object, or the list of one kind, in bytes.
 	maxResponse = 32 << 20
+	// timeToApply is how long kOps may take to apply a new manifest, and its pods to become healthy.
+	timeToApply = 15 * time.Minute
 )
 
-// API is a cluster's API server.
+// API is a cluster's API server. It has no method that changes anything.
 type API interface {
 	// Get is [kube.Client.Get].
 	Get(ctx context.Context, path string, query url.Values, limit int64, answer any) error
+	// Try is [kube.Client.Try].
+	Try(ctx context.Context, d kube.DryRun, limit int64, answer any) error
 }
 
 // IsDenied reports whether [Read] has failed because the kubeconfig's user lacks a permission.
@@ -38,112 +43,94 @@ func IsDenied(err error) bool {
 	return ok && refusal.Denied()
 }
 
-// Read returns the add-ons of a cluster's channel that kOps has ever applied.
+// Read returns the add-ons of a cluster's channel; none if kOps has never applied one. If the user may read only some of their objects, it
+// returns the add-ons with those, and an error for which [IsDenied] holds.
 func Read(ctx context.Context, api API, st store.Store, cluster string) (all []addondiff.Addon, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	channel, err := st.Get(ctx, store.Paths(cluster).BootstrapChannel())
 	if errors.Is(err, store.ErrNotFound) {
 		return nil, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, fmt.Errorf("read the bootstrap channel: %w", err)
 	}
 	entries, err := addons.Parse(channel.Data)
 	if err != nil {
 		return nil, err
 	}
-	r := reader{api: api, resources: map[string][]resource{}}
-	var namespace struct {
-		Metadata struct{ Annotations map[string]string }
-	}
-	if err := r.get(ctx, "/api/v1/namespaces/kube-system", nil, &namespace); err != nil {
+
+	r := reader{client: newClient(api), store: st, cluster: cluster}
+	if err := r.readRecords(ctx, entries); err != nil || len(r.recorded) == 0 {
 		return nil, err
-	}
-	if !slices.ContainsFunc(entries, func(a addons.Addon) bool { return namespace.Metadata.Annotations[a.Annotation()] != "" }) {
-		return nil, nil
 	}
 	if err := r.listLabelled(ctx); err != nil {
 		return nil, err
 	}
+
 	for _, entry := range entries {
-		var recorded struct{ ManifestHash string }
-		if json.Unmarshal([]byte(namespace.Metadata.Annotations[entry.Annotation()]), &recorded) != nil {
-			continue
-		}
-		key := path.Join(store.Paths(cluster).Addons(), entry.Manifest)
-		manifest, err := st.Get(ctx, key)
+		a, err := r.readAddon(ctx, entry)
 		if errors.Is(err, store.ErrNotFound) { // which the audit reports
 			continue
 		}
-		a := addondiff.Addon{Addon: entry, Applied: recorded.ManifestHash == entry.Hash && entry.Matches(manifest.Data)}
-		if err == nil {
-			a.Objects, err = addondiff.Parse(manifest.Data)
-		}
 		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", store.Where(st, key), err)
-		}
-		if a.Live, err = r.readObjects(ctx, a); err != nil {
 			return nil, err
 		}
+
+		a.Overdue = time.Since(channel.Modified) > timeToApply
 		all = append(all, a)
 	}
-	return all, nil
+	return all, r.denial()
 }
 
+// A reader reads the add-ons of one cluster, once.
 type reader struct {
-	api       API
-	resources map[string][]resource // by apiVersion
-	labelled  []addondiff.Object    // those that kOps may prune
+	*client
+	store   store.Store
+	cluster string
+
+	recorded map[string]string  // the hash of the manifest that kOps has last applied, by add-on
+	labelled []addondiff.Object // the objects that kOps may prune
+	denied   []error
 }
 
-// resource is an entry of the API server's discovery.
-type resource struct {
-	Name, Kind string
-	Namespaced bool
-}
+// readRecords sets r.recorded.
+func (r *reader) readRecords(ctx context.Context, entries []addons.Addon) error {
+	var namespace struct {
+		Metadata struct{ Annotations map[string]string }
+	}
+	if err := r.get(ctx, "/api/v1/namespaces/kube-system", nil, &namespace); err != nil {
+		return err
+	}
 
-// readObjects returns the value of [addondiff.Addon.Live].
-func (r *reader) readObjects(ctx context.Context, a addondiff.Addon) (map[addondiff.ID]addondiff.Object, error) {
-	live := map[addondiff.ID]addondiff.Object{}
-	for _, o := range r.labelled {
-		if o.Addon() == a.Name {
-			live[o.ID()] = o
+	r.recorded = map[string]string{}
+	for _, entry := range entries {
+		var record struct{ ManifestHash string }
+		annotation := namespace.Metadata.Annotations[entry.Annotation()]
+		if json.Unmarshal([]byte(annotation), &record) == nil {
+			r.recorded[entry.Name] = record.ManifestHash
 		}
 	}
-	for _, wanted := range a.Objects {
-		id := wanted.ID()
-		if live[id] != nil {
-			continue
-		}
-		collection, err := r.collection(ctx, wanted.APIVersion(), id.Kind, id.Namespace)
-		var o addondiff.Object
-		if collection != "" {
-			err = r.get(ctx, path.Join(collection, id.Name), nil, &o)
-		}
-		if err != nil {
-			return nil, err
-		}
-		if o != nil {
-			delete(live, o.ID()) // a manifest may give a namespace to an object of a kind that has none
-			live[id] = o
-		}
-	}
-	return live, nil
+	return nil
 }
 
 // listLabelled sets r.labelled.
 func (r *reader) listLabelled(ctx context.Context) error {
 	selector := url.Values{"labelSelector": {addons.NameLabel + "," + addons.ManagedByLabel + "=kops"}}
-	for apiVersion, kinds := range addons.PrunedKinds {
-		for _, kind := range kinds {
-			collection, err := r.collection(ctx, apiVersion, kind, "")
+	for _, apiVersion := range slices.Sorted(maps.Keys(addons.PrunedKinds)) {
+		for _, kind := range addons.PrunedKinds[apiVersion] {
 			var list struct{ Items []addondiff.Object }
+			collection, err := r.collection(ctx, apiVersion, kind, "")
 			if collection != "" {
 				err = r.get(ctx, collection, selector, &list)
 			}
-			if err != nil {
+			if IsDenied(err) {
+				r.denied = append(r.denied, err)
+			} else if err != nil {
 				return err
 			}
+
 			for _, o := range list.Items {
 				o["apiVersion"], o["kind"] = apiVersion, kind
 			}
@@ -153,33 +140,127 @@ func (r *reader) listLabelled(ctx context.Context) error {
 	return nil
 }
 
+func (r *reader) readAddon(ctx context.Context, entry addons.Addon) (addondiff.Addon, error) {
+	a := addondiff.Addon{Addon: entry, Live: map[addondiff.ID]addondiff.Object{}, Unread: map[addondiff.ID]bool{}}
+
+	key := path.Join(store.Paths(r.cluster).Addons(), entry.Manifest)
+	manifest, err := r.store.Get(ctx, key)
+	if err == nil {
+		a.Objects, err = addondiff.Parse(manifest.Data)
+	}
+	if err != nil {
+		return a, fmt.Errorf("read %s: %w", store.Where(r.store, key), err)
+	}
+
+	hash, isRecorded := r.recorded[entry.Name]
+	a.New = !isRecorded
+	a.Behind = isRecorded && hash != entry.Hash
+	a.Applied = isRecorded && hash == entry.Hash && entry.Matches(manifest.Data)
+
+	for _, o := range r.labelled {
+		if o.Addon() == a.Name {
+			a.Live[o.ID()] = o
+		}
+	}
+	return a, r.readOthers(ctx, a)
+}
+
+// readOthers adds the objects of an add-on's manifest that no list has had.
+func (r *reader) readOthers(ctx context.Context, a addondiff.Addon) error {
+	for _, wanted := range a.Objects {
+		id := wanted.ID()
+		if a.Live[id] != nil {
+			continue
+		}
+
+		o, err := r.getObject(ctx, wanted)
+		switch {
+		case IsDenied(err):
+			a.Unread[id] = true
+			if !a.New { // which has no edits to lose
+				r.denied = append(r.denied, err)
+			}
+		case err != nil:
+			return err
+		case o != nil:
+			delete(a.Live, o.ID()) // a manifest may give a namespace to an object of a kind that has none
+			a.Live[id] = o
+		}
+	}
+	return nil
+}
+
+// denial returns one error for all reads that were denied; nil if none was.
+func (r *reader) denial() error {
+	switch len(r.denied) {
+	case 0:
+		return nil
+	case 1:
+		return r.denied[0]
+	}
+	return fmt.Errorf("%w (the first of %d denied reads)", r.denied[0], len(r.denied))
+}
+
+// A client finds and reads objects of any kind.
+type client struct {
+	api       API
+	resources map[string][]resource // by apiVersion
+}
+
+// resource is an entry of the API server's discovery.
+type resource struct {
+	Name, Kind string
+	Namespaced bool
+}
+
+func newClient(api API) *client { return &client{api: api, resources: map[string][]resource{}} }
+
 // collection returns the path of the objects of a kind in a namespace, or in all. It is empty if the API server lacks the kind.
-func (r *reader) collection(ctx context.Context, apiVersion, kind, namespace string) (string, error) {
+func (c *client) collection(ctx context.Context, apiVersion, kind, namespace string) (string, error) {
 	root := "/apis/" + apiVersion
 	if apiVersion == "v1" {
 		root = "/api/v1"
 	}
-	if _, known := r.resources[apiVersion]; !known {
+
+	_, isKnown := c.resources[apiVersion]
+	if !isKnown {
 		var list struct{ Resources []resource }
-		if err := r.get(ctx, root, nil, &list); err != nil {
+		if err := c.get(ctx, root, nil, &list); err != nil {
 			return "", err
 		}
-		r.resources[apiVersion] = list.Resources
+		c.resources[apiVersion] = list.Resources
 	}
-	switch found, ok := lists.Find(r.resources[apiVersion], func(r resource) bool { return r.Kind == kind && !strings.Contains(r.Name, "/") }); {
-	case !ok:
-		return "", nil
-	case found.Namespaced && namespace != "":
-		return path.Join(root, "namespaces", namespace, found.Name), nil
-	default:
-		return path.Join(root, found.Name), nil
+
+	for _, r := range c.resources[apiVersion] {
+		isSubresource := strings.Contains(r.Name, "/")
+		switch {
+		case r.Kind != kind || isSubresource:
+		case r.Namespaced && namespace != "":
+			return path.Join(root, "namespaces", namespace, r.Name), nil
+		default:
+			return path.Join(root, r.Name), nil
+		}
 	}
+	return "", nil
+}
+
+// getObject returns the live object for one of a manifest; nil if there is none.
+func (c *client) getObject(ctx context.Context, wanted addondiff.Object) (live addondiff.Object, _ error) {
+	id := wanted.ID()
+	collection, err := c.collection(ctx, wanted.APIVersion(), id.Kind, id.Namespace)
+	if collection == "" {
+		return nil, err
+	}
+
+	err = c.get(ctx, path.Join(collection, id.Name), nil, &live)
+	return live, err
 }
 
 // get leaves answer as it is if the path does not exist.
-func (r *reader) get(ctx context.Context, path string, query url.Values, answer any) error {
-	err := r.api.Get(ctx, path, query, maxResponse, answer)
-	if status, ok := errors.AsType[*kube.StatusError](err); err == nil || ok && status.NotFound() {
+func (c *client) get(ctx context.Context, path string, query url.Values, answer any) error {
+	err := c.api.Get(ctx, path, query, maxResponse, answer)
+	status, ok := errors.AsType[*kube.StatusError](err)
+	if err == nil || ok && status.NotFound() {
 		return nil
 	}
 	return fmt.Errorf("get %s: %w", path, err)

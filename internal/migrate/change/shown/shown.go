@@ -34,7 +34,13 @@ type Record struct {
 	Attempted []string `json:"attempted,omitempty"`
 	// Pending has the checksum of each change that any update before the run would have made.
 	Pending []string `json:"pending,omitempty"`
+	// Addons means that the previews were compared with the objects of the add-ons.
+	Addons bool `json:"addons,omitempty"`
 }
+
+// HasCheckedAddons reports whether the run began with a check of the add-ons' objects. The first release that made that check does not
+// set Addons, and is the first to set Needed and Pending.
+func (r Record) HasCheckedAddons() bool { return r.Addons || len(r.Needed) > 0 || len(r.Pending) > 0 }
 
 // Add adds the changes of a preview to the record, and reports whether that has changed it.
 func (r *Record) Add(changes []drift.Change, undigested []string) (changed bool) {

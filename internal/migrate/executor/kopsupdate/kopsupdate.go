@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
+	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
@@ -119,7 +120,11 @@ func explainFailedReview(err error) error {
 		return fmt.Errorf("kOps's preview of the update failed: %w%s", err, channelAdvice(err))
 	}
 	if unread, ofAddons := errors.AsType[*change.AddonError](err); ofAddons {
-		return fmt.Errorf("nothing was updated, because it is unknown whether that would undo an edit of an add-on: %w", unread.Err)
+		advice := ""
+		if liveaddons.IsDenied(unread.Err) {
+			advice = "; resume as a user who may get and list the objects of kOps's add-ons"
+		}
+		return fmt.Errorf("nothing was updated, because it is unknown whether that would undo an edit of an add-on: %w%s", unread.Err, advice)
 	}
 	return err
 }

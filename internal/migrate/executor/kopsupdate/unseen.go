@@ -12,7 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
-	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/change/shown"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -62,8 +61,15 @@ func (p Previewed) Check(ctx context.Context, logf func(string)) error {
 		return err
 	}
 	isAllowed := func(c drift.Change) bool { return slices.Contains(p.Env.AllowedChanges, c.Resource.Address()) }
-	if refused := slices.DeleteFunc(slices.Clone(unseen), isAllowed); len(refused) > 0 {
-		return p.unseenError(ctx, record, refused, logf)
+	refused := slices.DeleteFunc(slices.Clone(unseen), isAllowed)
+	if len(refused) > 0 {
+		return errors.Join(p.unseenError(ctx, record, refused, logf), rememberStopForAddon(ctx, p.Env, record, refused))
+	}
+
+	for _, addon := range p.Stuck {
+		if addon.StopsARun {
+			logf(addon.Text + "; " + addon.Fix(p.Env.Shell))
+		}
 	}
 	for _, c := range unseen {
 		logf("allowed with --allow-change: " + c.String())
@@ -100,8 +106,7 @@ func (p Previewed) compare(ctx context.Context) (record *shown.Record, unseen []
 	return record, p.Unseen(record, p.precision(record)), nil
 }
 
-// newReviewer returns the reviewer of the update. A run that has begun without the permission to read the add-ons, as those of earlier
-// releases may, goes on without them. So does a rollback while the API is down.
+// newReviewer returns the reviewer of the update.
 func (u Update) newReviewer(ctx context.Context, seen step.Snapshot, logf func(string)) (*change.Reviewer, error) {
 	mayLack, err := mayLackDigest(ctx, u.Env)
 	if err != nil {
@@ -116,7 +121,7 @@ func (u Update) newReviewer(ctx context.Context, seen step.Snapshot, logf func(s
 		r.API = typed.Reader{Client: u.Env.Kube}
 	}
 	r.SkipAddons = func(ctx context.Context, cause error) bool {
-		skips := liveaddons.IsDenied(cause) || u.IsUrgent(ctx)
+		skips := u.maySkipAddons(ctx, cause)
 		if skips {
 			logf("not checked: whether the update undoes an edit of an add-on: " + humanize.Line(cause.Error()))
 		}

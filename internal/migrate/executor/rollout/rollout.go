@@ -57,7 +57,7 @@ func (a Addons) Await(ctx context.Context, logf func(string)) error {
 		case retry.IsPermanent(err) && !a.Optional:
 			return fmt.Errorf("wait for the add-ons: %w", err)
 		case waited >= Timeout:
-			return fmt.Errorf("%s after %s, so new nodes might fail or have to be replaced again", pending, humanize.Duration(Timeout))
+			return fmt.Errorf("%s after %s, so new nodes might fail or have to be replaced again; see: muster explain MU754", pending, humanize.Duration(Timeout))
 		case waited >= patience && (a.Optional || !required), retry.IsPermanent(err):
 			logf("continuing, although " + pending)
 			return nil

@@ -1,0 +1,54 @@
+package kopsupdate
+
+import (
+	"context"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/migrate/change/drift"
+	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
+	"github.com/muster-dev/muster/internal/migrate/change/shown"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+)
+
+// addonStop is the record of a run that began without a check of the add-ons, and has stopped for an edit of one.
+type addonStop struct {
+	Stopped bool `json:"stopped"`
+}
+
+func storedAddonStop(env *step.Env) step.Record {
+	return env.RunRecord("addons.json", "a user who may not read the add-ons can continue the run, and undo their edits")
+}
+
+// maySkipAddons reports whether the update may go on with only those objects of the add-ons that could be read. cause is why the others
+// could not.
+//
+// A rollback may, if the API is down or the user lacks a permission. A migration may only if it began without the check, as those of
+// earlier releases did, and has not stopped for an edit since.
+func (u Update) maySkipAddons(ctx context.Context, cause error) bool {
+	if !liveaddons.IsDenied(cause) {
+		return u.IsUrgent(ctx)
+	}
+	if u.Rollback {
+		return true
+	}
+
+	record, err := readRecord(ctx, u.Env)
+	if err != nil || hasCheckedAddons(record) {
+		return false
+	}
+
+	var stop addonStop
+	err = u.Env.ReadJSON(ctx, storedAddonStop(u.Env), &stop)
+	return err == nil && !stop.Stopped
+}
+
+// rememberStopForAddon records that the run stops for an edit of an add-on, if one of some changes is that.
+func rememberStopForAddon(ctx context.Context, env *step.Env, record *shown.Record, changes []drift.Change) error {
+	isEditOfAddon := func(c drift.Change) bool { return c.AddonEdit != nil }
+	if hasCheckedAddons(record) || !slices.ContainsFunc(changes, isEditOfAddon) {
+		return nil
+	}
+	return env.WriteJSON(ctx, storedAddonStop(env), addonStop{Stopped: true})
+}
+
+func hasCheckedAddons(record *shown.Record) bool { return record != nil && record.HasCheckedAddons() }
