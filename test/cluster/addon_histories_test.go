@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -153,6 +154,8 @@ type history struct {
 }
 
 const (
+	// unlessShared ignores that an object exists already, since two of Scaleway's add-ons have the same Secret.
+	unlessShared       = " 2>&1 | grep created"
 	applyAsKops        = "apply --server-side --force-conflicts --field-manager=kops -f "
 	clearManagedFields = `patch --type merge --patch '{"metadata":{"managedFields":[{}]}}' -f `
 )
@@ -167,8 +170,8 @@ var histories = []history{
 	{commands: []string{"apply -f OLD", clearManagedFields + "OLD"}},
 	{commands: []string{"apply -f OLD", clearManagedFields + "OLD", "apply -f TODAY"}, isLast: true},
 	{commands: []string{"apply -f OLD", applyAsKops + "TODAY", "replace --field-manager=kops -f TODAY || true", applyAsKops + "TODAY"}, isLast: true},
-	{commands: []string{"create -f OLD"}},
-	{commands: []string{"create -f TODAY", "replace -f TODAY || true"}, isLast: true},
+	{commands: []string{"create -f OLD" + unlessShared}},
+	{commands: []string{"create -f TODAY" + unlessShared, "replace -f TODAY || true"}, isLast: true},
 }
 
 // aged returns a manifest with what those of kOps 1.21 have, and today's lack (v1.21.5:upup/models/cloudup/resources/addons, and
@@ -216,20 +219,26 @@ func (s *setup) relive(h history, a addons.Addon, manifest string) {
 		if strings.HasPrefix(command, "create") { // which refuses the resourceVersion that CoreDNS's Service has
 			s.typeLine(0, `sed -i -e '/^  resourceVersion: "0"/d' -e 's/,"resourceVersion":"0"//' `+today+" "+old)
 		}
-		s.typeLine(0, "kubectl "+strings.NewReplacer("TODAY", today, "OLD", old).Replace(command))
+		s.typeLine(0, "kubectl "+strings.NewReplacer("-f TODAY", "-f "+today, "-f OLD", "-f "+old).Replace(command))
 	}
 	if h.isLast {
-		s.typeLine(0, fmt.Sprintf(`kubectl annotate namespace kube-system '%s={"id":%q,"manifestHash":%q,"systemGeneration":1}'`, a.Annotation(), a.ID, a.Hash))
+		s.recordAsApplied(a)
 	}
+}
+
+func (s *setup) recordAsApplied(entries ...addons.Addon) {
+	command := "kubectl annotate --overwrite namespace kube-system"
+	for _, a := range entries {
+		command += fmt.Sprintf(` '%s={"id":%q,"manifestHash":%q,"systemGeneration":1}'`, a.Annotation(), a.ID, a.Hash)
+	}
+	s.typeLine(0, command)
 }
 
 // Each add-on has another history. The cluster with gossip is tried with every history for every add-on.
 func TestUntouchedAddonsHaveNoFindingWhateverTheirHistory(t *testing.T) {
 	fixture.UseRealKops(t)
-	clusters := []string{"minimal_gce", "minimal_hetzner", "minimal_scaleway", "privatecilium", "privatecalico", "privateflannel"}
-	for range histories {
-		clusters = append(clusters, "minimal_gossip")
-	}
+	clusters := slices.Repeat([]string{"minimal_gossip"}, len(histories))
+	clusters = append(clusters, "minimal_gce", "minimal_hetzner", "minimal_scaleway", "privatecilium", "privatecalico", "privateflannel")
 
 	for shift, name := range clusters {
 		t.Run(name, func(t *testing.T) {
@@ -241,18 +250,43 @@ func TestUntouchedAddonsHaveNoFindingWhateverTheirHistory(t *testing.T) {
 			if !s.applyChannel("KOPS_BEFORE", today) {
 				t.Fatal("kOps 1.35 cannot apply the add-ons")
 			}
+			s.recordAsApplied(today.entries(t)...) // as kOps would if they had pods
 
-			for _, user := range []string{s.kube.Admin, s.kube.ReadOnly} {
-				lost, stuck := s.review(user, today, next)
-				for _, e := range lost {
-					t.Errorf("%s: a false edit: %+v", filepath.Base(user), e)
-				}
-				for _, addon := range stuck {
-					t.Errorf("%s: %s", filepath.Base(user), addon.Text)
-				}
+			lost, stuck := s.review(s.kube.Admin, today, next)
+			lostInModel, stuckInModel := s.review(s.kube.ReadOnly, today, next)
+			if len(lost)+len(lostInModel) > 0 {
+				t.Errorf("false edits: %+v; with the model: %+v", lost, lostInModel)
+			}
+			if len(stuck)+len(stuckInModel) > 0 {
+				s.wantStuckUntilFixed(next, stuck, stuckInModel)
 			}
 		})
 	}
+}
+
+// wantStuckUntilFixed checks findings about add-ons that kOps cannot apply. Some histories have that effect without any edit: the probe of
+// ebs-csi-node keeps its exec if a manager that kOps does not take over has it, too, and kOps 1.36 adds an httpGet.
+func (s *setup) wantStuckUntilFixed(next channel, stuck, stuckInModel []drift.StuckAddon) {
+	if len(stuck) != len(stuckInModel) || s.applyChannel("KOPS", next) {
+		s.Fatalf("false findings: %+v; with the model: %+v", stuck, stuckInModel)
+	}
+
+	for _, addon := range stuck {
+		s.followFix(addon)
+	}
+	if !s.applyChannel("KOPS", next) {
+		s.Error("kOps cannot apply the add-ons after the fixes")
+	}
+}
+
+func (s *setup) followFix(addon drift.StuckAddon) {
+	fix := addon.Fix(shell.Target{})
+	s.Logf("%s\n%s", addon.Text, fix)
+	_, command, hasCommand := strings.Cut(fix, ": kubectl ")
+	if !hasCommand {
+		s.Fatal("the fix has no command")
+	}
+	s.typeLine(0, "kubectl "+command)
 }
 
 const smallAddon = `apiVersion: policy/v1
@@ -333,14 +367,7 @@ func TestAnAddonThatKopsCannotApplyIsNamedWithAFix(t *testing.T) {
 		}
 
 		_, stuck = s.review(s.kube.Admin, today, next) // kOps's attempt may have changed the managers
-		fix := stuck[0].Fix(shell.Target{})
-		t.Logf("%s\n%s", stuck[0].Text, fix)
-		_, command, hasCommand := strings.Cut(fix, ": kubectl ")
-		if !hasCommand {
-			t.Errorf("%s has no fix: %s", name, fix)
-			continue
-		}
-		s.typeLine(0, "kubectl "+command)
+		s.followFix(stuck[0])
 		if !s.applyChannel("KOPS", next) {
 			t.Errorf("%s: kOps cannot apply it after the fix", name)
 		}

@@ -232,6 +232,9 @@ func validateMembers(path Path, members map[string]any) (cause string) {
 	return ""
 }
 
+// healthConditions are the usual conditions that must not be False. kOps 1.35 minds any, and 1.36 all of these but DisruptionAllowed.
+var healthConditions = []string{"Available", "DisruptionAllowed", "Established", "Healthy", "NamesAccepted", "Progressing", "Ready"}
+
 // Unhealthy says why kOps finds a live object unhealthy, and so does not record its add-on as applied; empty if it does not
 // (v1.36.2:pkg/applylib/applyset/health.go).
 func (o Object) Unhealthy() string {
@@ -242,8 +245,7 @@ func (o Object) Unhealthy() string {
 	conditions, _ := o.at("status", "conditions").([]any)
 	for _, item := range conditions {
 		condition := Object(asMap(item))
-		tellsHealth := slices.Contains([]string{"Available", "Established", "Healthy", "NamesAccepted", "Progressing", "Ready"}, condition.text("type"))
-		if tellsHealth && condition.text("status") == "False" {
+		if slices.Contains(healthConditions, condition.text("type")) && condition.text("status") == "False" {
 			return "has the condition " + condition.text("type") + "=False"
 		}
 	}
