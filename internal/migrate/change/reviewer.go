@@ -131,7 +131,7 @@ func (r *Reviewer) newRequest(ctx context.Context, u Update) (preview.Request, e
 func (r *Reviewer) cluster() drift.Cluster {
 	return drift.Cluster{
 		Name: r.Spec.Name, Spec: r.Features, Cloud: r.Seen.Cloud,
-		Edited: len(r.Unapplied) > 0, Addons: r.addons, Credentials: r.credentials,
+		Edited: len(r.Unapplied) > 0, Unapplied: r.Unapplied, Addons: r.addons, Credentials: r.credentials,
 	}
 }
 

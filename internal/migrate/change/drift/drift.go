@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/unapplied"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
@@ -24,8 +25,9 @@ type Cluster struct {
 	Spec kops.Spec
 	// Cloud may be nil.
 	Cloud *cloud.Observation
-	// Edited means that the spec has edits that no update has applied.
-	Edited bool
+	// Edited means that the spec has edits that no update has applied, and Unapplied are those edits.
+	Edited    bool
+	Unapplied []unapplied.Change
 	// Addons are those that the cluster's API has shown; usually all.
 	Addons []addondiff.Addon
 	// Outcomes are what the API server makes of the objects of their next manifests. It may lack any of them.

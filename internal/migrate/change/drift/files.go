@@ -41,7 +41,7 @@ func (j judge) textEdit(r preview.Resource, f preview.Field) (Effect, string) {
 		return Harmless, text
 	case j.followsTheAddon(r, t):
 		return Neutral, text
-	case len(lost) == 0 && len(gained) > 0 && j.Edited: // the operator has asked for it
+	case len(lost) == 0 && len(gained) > 0 && j.isWrittenByAnEdit(r): // the operator has asked for it
 		return Harmless, text
 	case len(lost) > 0 && len(gained) == 0:
 		return Removes, text
