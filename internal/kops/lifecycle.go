@@ -20,6 +20,11 @@ func LeaveAlone(tasks ...string) string {
 	return strings.Join(lists.Map(tasks, func(task string) string { return task + "=ExistsAndWarnIfChanges" }), ",")
 }
 
+// Ignore returns the overrides with which an update does not even look at the resources of these types of task.
+func Ignore(tasks ...string) string {
+	return strings.Join(lists.Map(tasks, func(task string) string { return task + "=Ignore" }), ",")
+}
+
 // MergeOverrides returns overrides that name each task once, with the last lifecycle that is given for it.
 func MergeOverrides(overrides ...string) string {
 	var merged []string

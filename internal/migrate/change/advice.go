@@ -35,7 +35,7 @@ func (r *planReview) describeFix(b *remedy.Blocker) string {
 
 func (r *planReview) describeTriedFix(b *remedy.Blocker) string {
 	if b.Fix.Edit == nil {
-		overrides := kops.MergeOverrides(r.Overrides, kops.LeaveAlone(b.Fix.LeaveAlone))
+		overrides := kops.MergeOverrides(r.Overrides, b.Fix.LifecycleOverrides())
 		sentences := []string{"have every update leave such resources alone with --lifecycle-overrides " + overrides}
 		return strings.Join(append(sentences, describeFailures(b)...), ". ")
 	}

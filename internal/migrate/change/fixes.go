@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/change/remedy"
@@ -216,11 +217,5 @@ func editsOf(fixes []remedy.Fix) (commands [][]string) {
 }
 
 func overridesOf(fixes []remedy.Fix) string {
-	var tasks []string
-	for _, f := range fixes {
-		if f.LeaveAlone != "" {
-			tasks = append(tasks, f.LeaveAlone)
-		}
-	}
-	return kops.LeaveAlone(tasks...)
+	return kops.MergeOverrides(lists.Map(fixes, remedy.Fix.LifecycleOverrides)...)
 }

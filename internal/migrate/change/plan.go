@@ -98,7 +98,9 @@ func ReviewPlan(ctx context.Context, m Migration) (Forecast, error) {
 	case ctx.Err() != nil:
 		return Forecast{}, ctx.Err()
 	case isRefused:
-		r.Found.Refusal = refused.Reason
+		if err := r.explainRefusal(ctx, refused); err != nil {
+			return Forecast{}, err
+		}
 	case err != nil && m.Plan.Problem.Via == plan.Terraform:
 		r.Found.NotChecked = append(r.Found.NotChecked, err.Error())
 	case err != nil:
@@ -131,7 +133,8 @@ func (r *planReview) configureReviewer() {
 
 	overrides := r.Plan.Problem.Via.LifecycleOverrides(spec, r.Overrides)
 	if r.createsBalancer() || r.Seen.Spec.Cloud != cluster.AWS { // it changes the same, and makes kOps print what it leaves out
-		overrides = kops.MergeOverrides(overrides, kops.LeaveAlone(leftAlone(spec, r.Overrides)...))
+		printed := slices.DeleteFunc(leftAlone(spec, r.Overrides), drift.NeedsIgnore)
+		overrides = kops.MergeOverrides(overrides, kops.LeaveAlone(printed...))
 	}
 	r.reviewer.Overrides = overrides
 }

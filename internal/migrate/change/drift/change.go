@@ -41,6 +41,8 @@ type Change struct {
 	Text string
 	// OfMigration means that the migration or the new kOps release asks for the change, and not an edit of the operator's.
 	OfMigration bool
+	// IsRefused means that kOps fails instead of making the change; see [Refusal].
+	IsRefused bool
 	// AddonEdit is set if the resource is an object in the cluster, which somebody has edited there.
 	AddonEdit *addondiff.Edit
 	// NodeSetting is set if the resource is something that nodes have, and that their replacements would lack.
@@ -96,8 +98,11 @@ func (c Change) ThreatensData() bool {
 	return holdsData && r.Action != preview.Modify || strings.HasPrefix(r.Name, "etcd-cluster-spec-")
 }
 
-// IsImpossible reports whether the cloud would refuse the change: no volume can shrink (EC2 API Reference, ModifyVolume).
-func (c Change) IsImpossible() bool { return c.Field.Name == "SizeGB" && c.Effect == Reduces }
+// IsImpossible reports whether kOps or the cloud would refuse the change. No volume can shrink (EC2 API Reference, ModifyVolume).
+func (c Change) IsImpossible() bool {
+	shrinksVolume := c.Field.Name == "SizeGB" && c.Effect == Reduces
+	return c.IsRefused || shrinksVolume
+}
 
 // ResetsClassicHealthCheck reports whether the change gives the API's Classic Load Balancer kOps's own health check again.
 func (c Change) ResetsClassicHealthCheck() bool {

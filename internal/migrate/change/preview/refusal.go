@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,6 +18,14 @@ import (
 type RefusedError struct {
 	// Reason is in kOps's words, on one line, with secrets redacted.
 	Reason string
+	// Failures are the tasks that kOps has refused, sorted by their addresses. There are none if it has refused the spec before its tasks.
+	Failures []Failure
+}
+
+// A Failure is an error of one of kOps's tasks that no retry resolves.
+type Failure struct {
+	// Type and Name are as in a [Resource], and Reason as in a [RefusedError].
+	Type, Name, Reason string
 }
 
 func (e *RefusedError) Error() string { return "kops refuses the spec: " + e.Reason }
@@ -42,9 +51,10 @@ var (
 		`Client\.Timeout|connection (?:refused|reset)|network is unreachable|proxyconnect|x509: |tls: |\bEOF\b|permission denied|` +
 		`cannot determine hash|unknown flag|error reading cluster configuration)`)
 	denial = regexp.MustCompile(`AccessDenied|UnauthorizedOperation|AuthorizationFailed`)
-	// taskRefusal matches the errors of a task that no retry resolves (v1.36.2:upup/pkg/fi/errors.go, and
-	// cloudup/awstasks/network_load_balancer.go, CheckChanges).
-	taskRefusal = regexp.MustCompile(`(?i)field (?:is required|cannot be changed|is immutable)|network load balancers do not support`)
+	// taskRefusal matches the errors of a task that no retry resolves (v1.36.2:upup/pkg/fi/errors.go, and the methods Find and
+	// CheckChanges in cloudup/awstasks).
+	taskRefusal = regexp.MustCompile(`(?i)field (?:is required|cannot be changed|is immutable)|network load balancers do not support|` +
+		`found multiple |has multiple addresses|error listing NatGateway ".*NotFound`)
 
 	// quotedValue is the value in a validation error, after the path of its field.
 	quotedValue = regexp.MustCompile(`(?i)((?:secret|password|token|key|content|env|userdata)[^\s:]*: (?:Invalid|Unsupported|Duplicate) value: )"(?:[^"\\]|\\.)*"`)
@@ -70,12 +80,42 @@ func classifyFailure(output string, exit error) error {
 		strings.Contains(reason, "operation error ") && !strings.Contains(reason, ": Invalid value: "): // a call to AWS, outside validation
 		return errors.New(reason)
 	}
-	return &RefusedError{Reason: reason}
+	return &RefusedError{Reason: reason, Failures: refusedTasks(output)}
+}
+
+// refusedTasks returns the last refusal of each task in kOps's output.
+func refusedTasks(output string) (failures []Failure) {
+	reasons := map[string]string{}
+	for _, match := range taskError.FindAllStringSubmatch(output, -1) {
+		address, reason := match[1], match[2]
+		if taskRefusal.MatchString(reason) {
+			reasons[address] = reason
+		}
+	}
+
+	for _, address := range slices.Sorted(maps.Keys(reasons)) {
+		task, name, _ := strings.Cut(address, "/")
+		failures = append(failures, Failure{Type: task, Name: name, Reason: redactReason(reasons[address])})
+	}
+	return failures
+}
+
+// hasOnlyRefusals reports whether tasks have failed, and no retry would resolve any of their errors.
+func hasOnlyRefusals(output string) bool {
+	taskErrors := taskError.FindAllString(output, -1)
+	for _, line := range taskErrors {
+		if !taskRefusal.MatchString(line) {
+			return false
+		}
+	}
+	return len(taskErrors) > 0
 }
 
 // failureReason returns why kops failed, with secrets redacted; empty if the output has no reason.
-func failureReason(output string) string {
-	reason := requestID.ReplaceAllString(unredactedFailureReason(output), "")
+func failureReason(output string) string { return redactReason(unredactedFailureReason(output)) }
+
+func redactReason(reason string) string {
+	reason = requestID.ReplaceAllString(reason, "")
 	reason = quotedValue.ReplaceAllString(reason, "$1(secret)")
 	reason = dumpedObject.ReplaceAllString(reason, "$1(omitted)")
 	return humanize.Clip(strings.TrimSpace(redact.Text(reason)), maxReason)

@@ -112,13 +112,22 @@ type recorder struct {
 	stalls    int
 }
 
-// Write records kops's output up to a size limit, and calls stalled once kops has repeatedly reported no progress.
+// Write records kops's output up to a size limit, and calls stalled once kops has repeatedly reported no progress, or has
+// reported it after errors that no retry resolves.
 func (r *recorder) Write(p []byte) (int, error) {
-	if r.stalls += len(stallLine.FindAll(p, -1)); r.stalls >= maxStalls {
-		r.stalled()
+	if r.text.Len()+len(p) > maxOutput {
+		r.truncated = true
 	}
-	if r.truncated = r.truncated || r.text.Len()+len(p) > maxOutput; !r.truncated {
+	if !r.truncated {
 		r.text.Write(p)
 	}
+
+	stalls := len(stallLine.FindAll(p, -1))
+	r.stalls += stalls
+	isRefused := stalls > 0 && hasOnlyRefusals(r.text.String())
+	if isRefused || r.stalls >= maxStalls {
+		r.stalled()
+	}
+
 	return len(p), nil
 }

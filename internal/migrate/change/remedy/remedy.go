@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
 )
@@ -21,6 +22,16 @@ type Fix struct {
 	Edit *drift.Edit
 	// LeaveAlone is a type of task for a lifecycle override.
 	LeaveAlone string
+	// Overrides are the lifecycle overrides that leave this type alone. Default: [kops.LeaveAlone].
+	Overrides string
+}
+
+// LifecycleOverrides returns those of the fix; empty for an edit.
+func (f Fix) LifecycleOverrides() string {
+	if f.Overrides != "" || f.LeaveAlone == "" {
+		return f.Overrides
+	}
+	return kops.LeaveAlone(f.LeaveAlone)
 }
 
 // Is reports whether two fixes do the same.
