@@ -47,6 +47,7 @@ func agreementKey(file plan.File) string {
 func ReadAgreement(ctx context.Context, st store.Store, file plan.File) (a Agreement, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
+
 	object, err := st.Get(ctx, agreementKey(file))
 	if err == nil {
 		err = json.Unmarshal(object.Data, &a)
@@ -68,8 +69,10 @@ func (r *Runner) recordAgreement(ctx context.Context) error {
 	if r.verdict == nil {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
+
 	st, file := r.config.Store, r.config.Plan
 	a := Agreement{Edits: r.agreement.Edits}
 	for _, f := range r.verdict.Report.Findings {
@@ -77,23 +80,29 @@ func (r *Runner) recordAgreement(ctx context.Context) error {
 			a.Accepted = append(a.Accepted, AcceptedFinding{f.Accept(f.Accepted.Reason), f.Observed})
 		}
 	}
+
 	for _, w := range draft.Pending(st) {
 		fields, err := specchange.Between(w.Old.Data, w.Data)
 		if err != nil {
 			return fmt.Errorf("compare %s with its edit: %w", store.Where(st, w.Old.Key), err)
 		}
+
 		edit := SpecEdit{Fields: fields}
 		if w.Old.Key != store.Paths(file.Problem.Cluster).Config() {
 			edit.Group = path.Base(w.Old.Key)
 		}
 		a.Edits = append(a.Edits, edit)
 	}
+
 	if len(a.Accepted)+len(a.Edits) == 0 {
 		return nil
 	}
-	if err := draft.Commit(ctx, st); errors.Is(err, store.ErrConflict) {
+
+	err := draft.Commit(ctx, st)
+	if errors.Is(err, store.ErrConflict) {
 		return &ChangedError{"the spec was edited while the question was open"}
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("edit the spec to keep today's state: %w", err)
 	}
 	if _, err := store.Update(ctx, st, agreementKey(file), func([]byte) ([]byte, error) { return json.Marshal(a) }); err != nil {

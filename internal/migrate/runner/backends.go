@@ -69,6 +69,7 @@ func BackendsOf(ctx context.Context) Backends {
 	if b, ok := ctx.Value(backendsKey{}).(Backends); ok {
 		return b
 	}
+
 	return Backends{
 		Getenv: os.Getenv,
 		Store: func(ctx context.Context, url string, notice func(string)) (store.Store, error) {

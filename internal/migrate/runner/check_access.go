@@ -2,13 +2,11 @@ package runner
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 // accessTimeout bounds the requests of [Runner.deniedAccess].
@@ -28,19 +26,27 @@ func (r *Runner) checkDrainAccess(ctx context.Context) (err error) {
 	if !r.apiWorks || !r.request.mayReplaceNodes() {
 		return nil
 	}
-	if r.denied, err = r.deniedAccess(ctx); err != nil {
+
+	r.denied, err = r.deniedAccess(ctx)
+	if err != nil {
 		r.warnf("it was not checked whether the kubeconfig's user may drain nodes: %s", humanize.FirstLine(err))
 	}
 	if len(r.denied) == 0 || r.request.DryRun {
 		return nil
 	}
+
 	return inputErrorf("the kubeconfig's user may not %s, so no node could be drained; nothing was changed. To get an admin's credentials, %s",
 		strings.Join(r.denied, " or "), r.export(ctx).Advice())
 }
 
 // mayReplaceNodes reports whether a step is left that replaces nodes, or whose rollback does.
 func (q Request) mayReplaceNodes() bool {
-	return slices.ContainsFunc(q.stepsLeft(), func(s plan.Planned) bool { return s.ID.Replaces() != "" || s.ID.ChangesTemplates() != "" })
+	for _, s := range q.stepsLeft() {
+		if s.ID.Replaces() != "" || s.ID.ChangesTemplates() != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // deniedAccess returns what a drain needs and the kubeconfig does not allow. The error says why the API server could not tell.
@@ -50,15 +56,19 @@ func (r *Runner) deniedAccess(ctx context.Context) (denied []string, _ error) {
 		return nil, err
 	}
 	defer api.Close()
+
 	ctx, cancel := context.WithTimeout(ctx, accessTimeout)
 	defer cancel()
+
 	for _, a := range drainAccess {
-		switch allowed, err := api.IsAllowed(ctx, a.Access); {
-		case err != nil:
+		allowed, err := api.IsAllowed(ctx, a.Access)
+		if err != nil {
 			return denied, err
-		case !allowed:
+		}
+		if !allowed {
 			denied = append(denied, a.description)
 		}
 	}
+
 	return denied, nil
 }

@@ -27,16 +27,20 @@ func (r *Runner) verifyCloud(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	switch r.stored.Cloud, err = r.observeCloud(ctx); {
+
+	r.stored.Cloud, err = r.observeCloud(ctx)
+	switch {
 	case err == nil:
-	case ctx.Err() == nil && r.ways()[OnlyReports]: // which needs no cloud
-		r.provider, r.config.Identity = unverifiedProvider{r.provider, err}, r.request.History.Last().Identity
+	case ctx.Err() == nil && r.traitsOfRun()[OnlyReports]: // which needs no cloud
+		r.provider = unverifiedProvider{r.provider, err}
+		r.config.Identity = r.request.History.Last().Identity
 		return nil
 	case errors.Is(err, cloud.ErrUsage), errors.Is(err, cloud.ErrDenied), errors.Is(err, cloud.ErrNotFound):
 		return &InputError{err}
 	default:
 		return err
 	}
+
 	if err := r.preflight(ctx).VerifyCloud(r.config.Store.URL()); err != nil {
 		return &InputError{err}
 	}
@@ -55,11 +59,13 @@ func (r *Runner) verifyAPI(ctx context.Context) error {
 	if r.stored.Cloud == nil { // see verifyCloud
 		return nil
 	}
+
 	c := r.preflight(ctx)
 	given, before := r.api, ""
 	if r.request.Remembered.Context {
 		given.Context, before = "", given.Context
 	}
+
 	api, err := c.SelectContext(ctx, given, before)
 	switch {
 	case errors.As(err, new(*preflight.MismatchError)):
@@ -67,8 +73,13 @@ func (r *Runner) verifyAPI(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	r.api.Context, r.apiWorks, r.config.Identity = api.Config.Context, api.Verified && api.Err == nil, c.Identity(api)
-	if outage := r.request.History.Status.Outage(); api.Down && outage != nil {
+
+	r.api.Context = api.Config.Context
+	r.apiWorks = api.Verified && api.Err == nil
+	r.config.Identity = c.Identity(api)
+
+	outage := r.request.History.Status.Outage()
+	if api.Down && outage != nil {
 		api.Err = errors.New("the API is down: " + outage.Headline())
 	}
 	if api.Err != nil {
@@ -76,14 +87,17 @@ func (r *Runner) verifyAPI(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if api.Verified {
 		r.reporter.Say(describeVerifiedCluster(api, r.config.Identity))
 	}
+
 	left := time.Duration(r.request.minutesLeft()) * time.Minute
 	if api.Err == nil && expiresWithin(api.Expires, left) {
 		r.warnf("the credentials of context %q expire in %s, and the remaining steps take about %s without waiting for approval. Renew them first: %s",
 			r.api.Context, formatWholeMinutes(time.Until(api.Expires)), formatWholeMinutes(left), r.export(ctx).ExportKubeconfigFor(adminHours(left)))
 	}
+
 	r.warnIfAWSCredentialsMayExpire(ctx, left)
 	r.config.Advise = adviseOnExpiry(ctx, r.api.Context, api.Expires, r.provider)
 	return nil
@@ -103,6 +117,7 @@ func (r *Runner) goOnWithoutAPI(api preflight.API) error {
 	default:
 		return r.lacks(api.Err)
 	}
+
 	return nil
 }
 
@@ -150,8 +165,10 @@ func (r *Runner) warnIfAWSCredentialsMayExpire(ctx context.Context, left time.Du
 	if !ok {
 		return
 	}
+
 	const advice = "They are read only once. Use credentials that renew themselves: AWS_PROFILE with SSO, role_arn or credential_process."
-	switch expires, temporary := session.Session(ctx); {
+	expires, temporary := session.Session(ctx)
+	switch {
 	case expiresWithin(expires, left):
 		r.warnf("the AWS credentials expire in %s, and the remaining steps take about %s. %s", formatWholeMinutes(time.Until(expires)), formatWholeMinutes(left), advice)
 	case temporary && expires.IsZero() && left > shortestSession/2:
@@ -166,13 +183,16 @@ func adviseOnExpiry(ctx context.Context, kubeContext string, kubeExpires time.Ti
 	if session, ok := provider.(cloudSession); ok {
 		cloudExpires, _ = session.Session(ctx)
 	}
+
 	return func(s plan.Planned) (lines []string) {
+		needed := 2 * time.Duration(s.Cost.Minutes) * time.Minute
 		warn := func(what string, expires time.Time) {
-			if needed := 2 * time.Duration(s.Cost.Minutes) * time.Minute; expiresWithin(expires, needed) {
+			if expiresWithin(expires, needed) {
 				lines = append(lines, fmt.Sprintf("warning: %s expire in %s, and this step and its rollback take about %s; renew them and start the command again",
 					what, formatWholeMinutes(time.Until(expires)), formatWholeMinutes(needed)))
 			}
 		}
+
 		warn("the AWS credentials", cloudExpires)
 		warn(fmt.Sprintf("the credentials of context %q", kubeContext), kubeExpires)
 		return lines

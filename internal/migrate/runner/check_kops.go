@@ -18,8 +18,10 @@ func (r *Runner) findKops(ctx context.Context) (err error) {
 		r.warnf("the --kops that the run remembers is not used: %v", r.noKops)
 		r.kops, r.noKops = r.backends.Kops.Find(ctx, "", r.request.State, p.Release())
 	}
+
 	if o.KopsBefore != "" {
-		switch r.oldKops, err = r.findOldKops(ctx); {
+		r.oldKops, err = r.findOldKops(ctx)
+		switch {
 		case err == nil:
 		case !o.Remembered.KopsBefore:
 			return inputErrorf("--kops-before: %w", err)
@@ -27,13 +29,17 @@ func (r *Runner) findKops(ctx context.Context) (err error) {
 			r.warnf("the --kops-before that the run remembers is not used: %v", err)
 		}
 	}
+
 	if r.request.DryRun {
 		return nil
 	}
+
 	var kubeconfig string
-	if kubeconfig, r.removeAlias, err = r.api.Alias(p.Cluster); err != nil {
+	kubeconfig, r.removeAlias, err = r.api.Alias(p.Cluster)
+	if err != nil {
 		return err
 	}
+
 	for _, k := range []*kopsbin.Kops{r.kops, r.oldKops} {
 		if k != nil {
 			k.Kubeconfig = kubeconfig
@@ -52,6 +58,7 @@ func (r *Runner) checkKopsPatch(context.Context) error {
 	if r.kops == nil {
 		return nil
 	}
+
 	warning, err := r.kops.CheckPatch(r.stored.Features.Spec)
 	if err != nil {
 		return &InputError{err}

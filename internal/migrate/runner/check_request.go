@@ -20,14 +20,17 @@ func (r *Runner) checkFlags(context.Context) error {
 
 // checkSpec sets r.stored.
 func (r *Runner) checkSpec(ctx context.Context) (err error) {
-	if r.stored, err = ReadCluster(ctx, r.request.Store, r.request.Shell.Name); err != nil {
+	r.stored, err = ReadCluster(ctx, r.request.Store, r.request.Shell.Name)
+	if err != nil {
 		return err
 	}
+
 	spec := r.stored.Features.Spec
 	r.config.Shell.Region = r.stored.Spec.AWSRegion()
 	if err := r.request.CheckOverrides(spec); err != nil {
 		return err
 	}
+
 	r.config.Shell.LifecycleOverrides = r.config.Plan.Problem.Via.LifecycleOverrides(spec, r.reader().LifecycleOverrides)
 	return nil
 }

@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -20,13 +19,17 @@ const cannotRollBack = "cannot roll back, and nothing was changed: "
 func (r *Runner) restoringKops() string {
 	file := r.config.Plan
 	updated := slices.ContainsFunc(r.request.StepsToUndo(), func(s plan.Planned) bool { return s.ID.Updates() != "" })
+	isPastRollback := r.request.History.Status.Over == runstate.EndedDone && file.Headline().NoRollback > 0
+
 	switch {
-	case !updated, r.request.History.Status.Over == runstate.EndedDone && file.Headline().NoRollback > 0:
+	case !updated, isPastRollback:
+		return ""
 	case r.oldKops != nil:
 		return r.oldKops.Version
-	case r.ways()[PrintedCommands]: // for which the binary is optional
+	case r.traitsOfRun()[PrintedCommands]: // for which the binary is optional
 		return file.KopsVersion()
 	}
+
 	return ""
 }
 
@@ -36,8 +39,10 @@ func (r *Runner) checkEtcdVersion(ctx context.Context) error {
 	if version == "" {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
+
 	problem, err := r.env.Etcd().RestoreProblem(ctx, version)
 	if problem != "" {
 		return r.refuse(&reconcile.RefusedError{Why: cannotRollBack + problem})
@@ -51,18 +56,33 @@ func (r *Runner) checkHealthCheckType(ctx context.Context) error {
 	if version == "" || r.stored.Spec.Cloud != cluster.AWS {
 		return nil
 	}
+
 	w, err := r.env.ObserveCloud(ctx)
 	if err != nil {
 		return err
 	}
+
 	for _, g := range w.Cloud.Groups {
-		hasNewNode := slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool {
-			boot := cmp.Or(i.Boot, g.Template.Boot)
-			return boot == nil || boot.KopsVersion != version
-		})
-		if observed, next := audit.DescribeHealthCheckType(r.config.Shell, g); observed != "" && hasNewNode {
+		observed, next := audit.DescribeHealthCheckType(r.config.Shell, g)
+		if observed != "" && hasNodeOfAnotherKops(g, version) {
 			return r.refuse(&reconcile.RefusedError{Why: cannotRollBack + observed, Next: next})
 		}
 	}
+
 	return nil
+}
+
+// hasNodeOfAnotherKops reports whether a group has a node that is not known to be from a version of kOps.
+func hasNodeOfAnotherKops(g cloud.Group, version string) bool {
+	for _, instance := range g.Living() {
+		boot := instance.Boot
+		if boot == nil {
+			boot = g.Template.Boot
+		}
+		if boot == nil || boot.KopsVersion != version {
+			return true
+		}
+	}
+
+	return false
 }

@@ -51,7 +51,9 @@ func (r *Runner) checkUpgrade(ctx context.Context) error {
 	if err := r.audit(ctx); err != nil {
 		return err
 	}
-	switch err := r.previewWithKops(ctx); {
+
+	err := r.previewWithKops(ctx)
+	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil && !r.request.ListsRefusal:
@@ -59,11 +61,13 @@ func (r *Runner) checkUpgrade(ctx context.Context) error {
 	case err != nil:
 		r.missing = append(r.missing, err.Error())
 	}
+
 	const cannotStart = "the migration cannot start, and nothing was changed: "
 	if len(r.upgrade.Blockers) > 0 {
 		lines := lists.Map(r.upgrade.Blockers, func(f audit.Finding) string { return f.Summary(r.request.Shell.Name) })
 		return r.refuse(&BlockedError{&reconcile.RefusedError{Why: cannotStart + strings.Join(lines, "\n  ")}, *r.verdict})
 	}
+
 	if len(r.upgrade.Denied) > 0 && !r.request.DryRun { // which may have other credentials than the run
 		return inputErrorf("%scould not check %s", cannotStart, strings.Join(r.upgrade.Denied, "\n  could not check "))
 	}
@@ -75,9 +79,11 @@ func (r *Runner) audit(ctx context.Context) error {
 	record := r.env.RunRecord(agreementName, "Muster asks again about the changes that you have accepted")
 	reading, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
+
 	if err := r.env.ReadJSON(reading, record, &r.agreement); err != nil {
 		return err
 	}
+
 	r.stored.SetObservation(r.provider, r.stored.Cloud)
 	if r.request.Verdict != nil {
 		r.verdict = new(*r.request.Verdict) // kOps's previews add to it
@@ -86,12 +92,14 @@ func (r *Runner) audit(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		r.verdict = &v
 		r.reporter.Audited(v)
 		if v.Problem.DespiteTerraform != "" { // an earlier release made such plans unasked
 			r.reporter.Warn(v.Problem.TerraformRisk())
 		}
 	}
+
 	r.verdict.Input.Inspection.Previews = audit.Previews{}
 	r.verdict.SetPodRefusal(r.stored, r.probePods.refusal, r.acceptances())
 	r.setUpgrade()
@@ -116,6 +124,7 @@ func (r *Runner) verdictOptions(ctx context.Context) verdict.Options {
 		Ask: p.Problem.Options(), Contexts: verdict.NoContext, NoProbes: true, Reader: r.reader(), Accepted: r.acceptances(),
 		Find: func(context.Context, plan.Problem) (plan.Plan, error) { return p, nil },
 	}
+
 	if r.apiWorks {
 		ask.API, ask.Contexts = r.api, verdict.AnyContext
 	}
@@ -127,24 +136,30 @@ func (r *Runner) verdictOptions(ctx context.Context) verdict.Options {
 
 // previewWithKops has kOps preview the plan, and adds the result to r.upgrade.
 func (r *Runner) previewWithKops(ctx context.Context) error {
-	if slices.ContainsFunc(r.upgrade.Blockers, func(f audit.Finding) bool { return f.IsKopsRefusal() || !r.request.DryRun }) {
-		return nil // the run is refused anyway, or kOps would repeat a blocker
+	isRefusedAnyway := len(r.upgrade.Blockers) > 0 && !r.request.DryRun
+	wouldRepeatBlocker := slices.ContainsFunc(r.upgrade.Blockers, audit.Finding.IsKopsRefusal)
+	if isRefusedAnyway || wouldRepeatBlocker {
+		return nil
 	}
 	if r.kops == nil { // an executor that needs the binary reports it as missing
 		r.upgrade.NotChecked = append(r.upgrade.NotChecked, "whether kOps accepts the spec, and what it changes: pass --kops")
 		return nil
 	}
+
 	p := change.Options{Store: r.config.Store, Kops: r.kops, OldKops: r.oldKops, Overrides: r.reader().LifecycleOverrides, Say: r.reporter.Say}
 	p.NewCredentials = r.env.NewCredentials
 	r.reporter.Busy("running previews with kOps")
-	switch err := r.verdict.AskKops(ctx, r.stored, p, r.acceptances()); {
+	err := r.verdict.AskKops(ctx, r.stored, p, r.acceptances())
+	switch {
 	case r.request.DryRun && preview.IsDenied(err): // as with the read-only policy, which keeps kOps from the cluster's keys
 		denied := humanize.FirstLine(err) + "; kOps needs the credentials that you use with it, and not only those of muster iam operator-policy"
-		r.upgrade.Denied, r.upgrade.NotChecked = append(r.upgrade.Denied, denied), append(r.upgrade.NotChecked, denied)
+		r.upgrade.Denied = append(r.upgrade.Denied, denied)
+		r.upgrade.NotChecked = append(r.upgrade.NotChecked, denied)
 		return nil
 	case err != nil:
 		return fmt.Errorf("could not check %w; nothing was changed, so fix that, and run the same command again", err)
 	}
+
 	r.setUpgrade()
 	if executor, runsKops := r.config.Executor.(*kopsexec.Executor); runsKops {
 		executor.HoldUpdatesTo(r.verdict.Forecast.Shown)

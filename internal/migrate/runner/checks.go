@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -84,15 +83,24 @@ var Checks = []Check{
 // labChecks is how many of [Checks] need no cluster.
 const labChecks = 2
 
-// ways returns the traits of this way into the run, as far as the checks so far have found them.
-func (r *Runner) ways() map[Way]bool {
+// traitsOfRun returns the traits of this way into the run, as far as the checks so far have found them.
+func (r *Runner) traitsOfRun() map[Way]bool {
 	q, p := r.request, r.config.Plan.Problem
 	forward := q.Direction == journal.Forward && q.History.Status.Control.Abort == nil
+
 	return map[Way]bool{
-		Start: forward && q.isFirstStep(), Resume: forward && !q.isFirstStep(),
-		Rollback: q.Direction == journal.Back, Abort: !forward && q.Direction != journal.Back,
-		WithKops: p.Via == plan.Kops, WithTerraform: q.Terraform.Binary != "", PrintedCommands: q.OperatorApplies(p.Via),
-		Recovery: r.config.APIDown, OnlyReports: q.endsImmediately() && !q.DryRun, ToGossip: p.To == cluster.Gossip,
+		Start:    forward && q.isFirstStep(),
+		Resume:   forward && !q.isFirstStep(),
+		Rollback: q.Direction == journal.Back,
+		Abort:    !forward && q.Direction != journal.Back,
+
+		WithKops:        p.Via == plan.Kops,
+		WithTerraform:   q.Terraform.Binary != "",
+		PrintedCommands: q.OperatorApplies(p.Via),
+
+		Recovery:    r.config.APIDown,
+		OnlyReports: q.endsImmediately() && !q.DryRun,
+		ToGossip:    p.To == cluster.Gossip,
 	}
 }
 
@@ -111,14 +119,16 @@ func (r *Runner) check(ctx context.Context) error {
 	if r.request.Lab != nil {
 		checks = checks[:labChecks]
 	}
+
 	for _, c := range checks {
-		if !c.appliesTo(r.ways()) {
+		if !c.appliesTo(r.traitsOfRun()) {
 			continue
 		}
 		if err := c.run(r, ctx); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -136,6 +146,8 @@ func (r *Runner) refuse(why error) error {
 	if !r.request.ListsRefusal {
 		return why
 	}
-	r.refused = cmp.Or(r.refused, why.Error())
+	if r.refused == "" {
+		r.refused = why.Error()
+	}
 	return nil
 }

@@ -52,6 +52,14 @@ func (r *Runner) ConsentTo(p Preview) Consent {
 	return c
 }
 
+// endsPause reports whether a pause is the one that the operator has ended, and not one that was requested since.
+func (c Consent) endsPause(pause *runstate.Request) bool {
+	if c.Pause == nil || pause == nil {
+		return false
+	}
+	return pause.By == c.Pause.By && pause.At.Equal(c.Pause.At)
+}
+
 // A ChangedError says that a run is not as the operator was shown it. Nothing was changed.
 type ChangedError struct{ What string }
 
@@ -59,28 +67,35 @@ func (e *ChangedError) Error() string { return e.What + "; this command has chan
 
 // admit returns a [*ChangedError] unless the run is as c says. Otherwise it records what the operator has answered. The caller has the lock.
 func (r *Runner) admit(ctx context.Context, c Consent) error {
-	if asked := r.Consent(); c.Run != asked.Run || c.Direction != asked.Direction || c.To != asked.To {
+	asked := r.Consent()
+	isSameRequest := c.Run == asked.Run && c.Direction == asked.Direction && c.To == asked.To
+	if !isSameRequest {
 		return &ChangedError{fmt.Sprintf("the operator has agreed to the %s of run %s, and not to this", c.Direction.Label(), c.Run)}
 	}
+
 	now, err := ReadHistory(ctx, r.config.Store, r.config.Plan)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case now.Position != c.Position || now.Position != r.request.History.Position:
+	}
+	if now.Position != c.Position || now.Position != r.request.History.Position {
 		return &ChangedError{"another process has started or continued a run of this cluster meanwhile"}
 	}
 	if c.Cost != nil { // the question may have been open for days
 		if err := cmp.Or(r.checkEtcdVersion(ctx), r.checkHealthCheckType(ctx)); err != nil {
 			return err
 		}
+
 		p, err := r.Preview(ctx, false)
 		if err != nil {
 			return err
 		}
-		if cost := costOf(p.Preview, r.config.Plan); cost != *c.Cost && p.Refused == "" { // the run itself says why it refuses
+
+		cost := costOf(p.Preview, r.config.Plan)
+		if cost != *c.Cost && p.Refused == "" { // the run itself says why it refuses
 			return &ChangedError{fmt.Sprintf("the %s now has %s, whereas you have agreed to %s", c.Direction.Label(), cost, c.Cost)}
 		}
 	}
+
 	if err := r.recordAgreement(ctx); err != nil {
 		return err
 	}
@@ -91,13 +106,17 @@ func (r *Runner) recordAnswers(ctx context.Context, at runstate.Status, c Consen
 	if c.Approval == nil && c.Pause == nil {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
+
 	return runstate.UpdateControl(ctx, r.config.Store, at.Cluster, c.Run, func(control *runstate.Control) {
-		if is := control.Paused; c.Pause != nil && is != nil && is.By == c.Pause.By && is.At.Equal(c.Pause.At) { // and not one that was requested since
+		if c.endsPause(control.Paused) {
 			control.Paused = nil
 		}
-		if next, ok := at.Next(); ok && c.Approval != nil {
+
+		next, isUnfinished := at.Next()
+		if isUnfinished && c.Approval != nil {
 			control.Approve(at.Pass.Number, next, *c.Approval)
 		}
 	})

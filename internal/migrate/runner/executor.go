@@ -24,7 +24,9 @@ func (r *Runner) chooseExecutor(ctx context.Context) (err error) {
 	if err := r.request.CheckIgnorePods(); err != nil {
 		return err
 	}
-	o, file, isManual := r.request.Options, r.config.Plan, r.ways()[PrintedCommands]
+
+	o, file := r.request.Options, r.config.Plan
+	isManual := r.traitsOfRun()[PrintedCommands]
 	r.config.Shell.Kubeconfig, r.config.Shell.Context = r.api.Kubeconfig, r.api.Context
 	r.config.FindKops, r.config.StepGates = r.installedKops(ctx), r.hostsGates
 	c := step.Config{
@@ -34,20 +36,24 @@ func (r *Runner) chooseExecutor(ctx context.Context) (err error) {
 		Run: runstate.RunID(file), Began: r.request.History.Began, AllowedChanges: o.Allow, Route: o.Route, Resolver: r.backends.Resolver,
 		Kops: r.kops, NoKops: r.noKops, OldKops: r.oldKops,
 	}
+
 	if r.request.ReplaceCredentials {
 		c.NewCredentials = r.backends.Getenv
 	}
 	if r.apiWorks || !isManual {
-		if c.Kube, err = r.kubeClient(); err != nil && !r.request.DryRun { // a dry run does not need the cluster's API
+		c.Kube, err = r.kubeClient()
+		if err != nil && !r.request.DryRun { // a dry run does not need the cluster's API
 			return err
 		}
 	}
+
 	r.env = step.NewEnv(c)
 	r.config.Census = census.New(r.env)
 	if isManual {
 		r.config.Executor = r.newManualExecutor(ctx)
 		return nil
 	}
+
 	r.config.Executor, err = r.newKopsExecutor(ctx, c)
 	return err
 }
@@ -61,6 +67,7 @@ func (r *Runner) newManualExecutor(ctx context.Context) *manualexec.Executor {
 	if k, err := r.findOldKops(ctx); err == nil { // the flag is optional here
 		r.oldKops, oldVersion = k, k.Version
 	}
+
 	return manualexec.ForCluster(manualexec.Cluster{
 		Env: r.env, Plan: file.Plan, Spec: r.stored.Spec, OldKopsVersion: oldVersion,
 		Workspace: plan.Workspace{Target: r.config.Shell.WithKops(migrating), KopsBefore: o.KopsBefore, Dir: o.TargetDir, Root: o.Terraform.Root, Module: o.Terraform.Module},
@@ -88,8 +95,10 @@ func (r *Runner) newKopsExecutor(ctx context.Context, steps step.Config) (_ *kop
 		},
 		FloatingIPs: r.request.FloatingIPs,
 	}
+
 	c.FloatingIPs.Mesh = floatingip.Gossip{Spec: spec, Via: r.api}
-	if c.Terraform, err = r.findTerraform(ctx); err != nil {
+	c.Terraform, err = r.findTerraform(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if spec.Cloud == cluster.AWS {
@@ -97,11 +106,13 @@ func (r *Runner) newKopsExecutor(ctx context.Context, steps step.Config) (_ *kop
 		if err != nil {
 			return nil, &InputError{err}
 		}
+
 		c.Machines, c.Infrastructure, c.FloatingIPs.Subnets = operator, operator, operator
 		if c.Terraform != nil {
 			c.Terraform.TargetGroups = operator
 		}
 	}
+
 	executor, err := kopsexec.New(c)
 	if err != nil {
 		return nil, &InputError{err}

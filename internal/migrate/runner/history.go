@@ -44,8 +44,10 @@ func ReadHistory(ctx context.Context, st store.Store, file plan.File) (History, 
 	if err != nil {
 		return History{}, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
+
 	record, err := runstate.Read(ctx, st, file.Problem.Cluster, runstate.RunID(file))
 	if errors.Is(err, store.ErrNotFound) {
 		return History{Plan: file, Position: Position{Runs: runs}}, nil
@@ -53,6 +55,7 @@ func ReadHistory(ctx context.Context, st store.Store, file plan.File) (History, 
 	if err != nil {
 		return History{}, err
 	}
+
 	record.Plan = file
 	return HistoryOf(record, runs)
 }
@@ -63,9 +66,12 @@ func HistoryOf(record runstate.Record, runs int) (h History, err error) {
 	if len(record.Entries) > 0 {
 		h.Began = record.Entries[0].Time
 	}
-	if h.Status, err = record.Status(lock.State{}); err != nil {
+
+	h.Status, err = record.Status(lock.State{})
+	if err != nil {
 		return h, err
 	}
+
 	h.Starts, err = record.Starts()
 	return h, err
 }
@@ -109,19 +115,25 @@ func (q Request) endsImmediately() bool {
 
 // canStartWithoutAPI reports whether a run may start with the API down: to abort, roll back or resume planned downtime.
 func (q Request) canStartWithoutAPI(api preflight.API) bool {
-	next, _ := q.History.Status.Next()
-	switch {
-	case !api.Verified || !api.Down:
+	if !api.Verified || !api.Down {
 		return false
-	case q.Direction != journal.Forward || q.History.Status.Control.Abort != nil: // these may be what brings the API back
+	}
+
+	at := q.History.Status
+	undoesRun := q.Direction != journal.Forward || at.Control.Abort != nil
+	if undoesRun { // which may be what brings the API back
 		return true
 	}
-	return q.isResume() && q.History.Status.Begun && !q.History.Plan.Problem.Downtime(next.ID).IsZero()
+
+	next, _ := at.Next()
+	resumesStep := q.isResume() && at.Begun
+	return resumesStep && !q.History.Plan.Problem.Downtime(next.ID).IsZero()
 }
 
 // stepsLeft returns the steps that a run has yet to do, or to undo.
 func (q Request) stepsLeft() []plan.Planned {
-	switch at := q.History.Status; {
+	at := q.History.Status
+	switch {
 	case q.isResume():
 		return at.Pass.Steps[at.Pass.Done:]
 	case q.Direction == journal.Forward:

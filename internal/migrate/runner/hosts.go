@@ -42,23 +42,28 @@ func (r *Runner) checkHosts(ctx context.Context, s plan.Planned) (journal.Verdic
 	if err == nil {
 		err = preflight.InspectNodes(ctx, seen, r.api)
 	}
+
 	switch {
 	case err != nil:
 		return reconcile.Undecided(err)
 	case seen.Cloud == nil:
 		return reconcile.Undecided(seen.CloudError)
 	}
-	switch unprotected, unknown := problem.CheckHosts(r.config.Plan.Problem, seen.Spec, seen.Nodes); {
+
+	unprotected, unknown := problem.CheckHosts(r.config.Plan.Problem, seen.Spec, seen.Nodes)
+	switch {
 	case len(unprotected) > 0:
 		leave := r.config.Shell.Muster("reconcile rollback")
 		if s.Number == 1 {
 			leave = r.config.Shell.Muster("reconcile abort")
 		}
+
 		return reconcile.FailedForGood, fmt.Sprintf("cloud-init can rewrite /etc/hosts in %s, and the plan adds no boothook there (muster explain MU506); "+
 			"end this run with %s, then make a plan that adds one: %s",
 			strings.Join(unprotected, ", "), leave, r.config.Plan.Problem.ReplanCommand(r.config.Shell).Add("--kubeconfig FILE"))
 	case len(unknown) > 0:
 		return journal.Pass, "assumed, as the plan states, for " + strings.Join(unknown, ", ")
 	}
+
 	return journal.Pass, "each instance group gets a boothook, or cloud-init keeps its /etc/hosts"
 }

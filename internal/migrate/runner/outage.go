@@ -15,15 +15,17 @@ import (
 func (b Backends) RefreshOutage(ctx context.Context, st store.Store, name string, outage journal.Outage) (*journal.Outage, error) {
 	ctx, cancel := context.WithTimeout(ctx, cloudTimeout)
 	defer cancel()
+
 	seen, diagnostics, err := b.observeControlPlane(ctx, st, name)
-	switch {
-	case err != nil:
-	case seen.ControlPlaneWorks():
-		return nil, nil
-	default:
-		outage.Observe(seen.DescribeControlPlane(ctx, diagnostics), time.Now())
+	if err != nil {
+		return &outage, err
 	}
-	return &outage, err
+	if seen.ControlPlaneWorks() {
+		return nil, nil
+	}
+
+	outage.Observe(seen.DescribeControlPlane(ctx, diagnostics), time.Now())
+	return &outage, nil
 }
 
 func (b Backends) observeControlPlane(ctx context.Context, st store.Store, name string) (*observe.Cluster, observe.Diagnostics, error) {
@@ -31,6 +33,7 @@ func (b Backends) observeControlPlane(ctx context.Context, st store.Store, name 
 	if err != nil {
 		return nil, nil, err
 	}
+
 	provider, err := b.Cloud(ctx, seen.Spec, cloudTimeout)
 	if err != nil {
 		return nil, nil, err
@@ -41,9 +44,11 @@ func (b Backends) observeControlPlane(ctx context.Context, st store.Store, name 
 	if seen.Cloud == nil {
 		return nil, nil, seen.CloudError
 	}
+
 	if seen.Spec.Cloud != cluster.AWS {
 		return seen, nil, nil
 	}
+
 	operator, err := b.AWS(ctx, seen.Spec)
 	return seen, operator, err
 }

@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -28,14 +27,21 @@ type Preview struct {
 func (r *Runner) Preview(ctx context.Context, shadow bool) (Preview, error) {
 	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
 	defer cancel()
+
 	steps, err := reconcile.DryRun(ctx, r.config, shadow)
 	if err != nil {
 		return Preview{}, err
 	}
+
 	p := Preview{Preview: steps, Upgrade: r.upgrade, Denied: r.denied}
 	if r.verdict != nil {
 		p.Kops = r.verdict.Forecast.Summary
 	}
-	p.Missing, p.Refused = append(p.Missing, r.missing...), cmp.Or(p.Refused, r.refused)
+
+	p.Missing = append(p.Missing, r.missing...)
+	if p.Refused == "" {
+		p.Refused = r.refused
+	}
+
 	return p, nil
 }

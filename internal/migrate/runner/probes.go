@@ -26,6 +26,7 @@ func (r *Runner) probeSources(ctx context.Context, seen *cloud.Observation) ([]p
 		r.warnf("API availability is not measured, so the run will not stop at downtime: there is no usable kubeconfig")
 		return nil, []journal.Unmeasured{{ProbeSource: "operator", Why: err.Error()}, {ProbeSource: "workers", Why: err.Error()}}
 	}
+
 	workers, noWorkers := r.workerProbeSources(api.Rest, seen)
 	operator, missing, err := r.backends.Probes(ctx, api.Rest, r.internalAPIHostname(), balancerTargets(seen), r.request.ProbeInterval)
 	if err != nil {
@@ -49,27 +50,45 @@ func (r *Runner) workerProbeSources(config *rest.Config, seen *cloud.Observation
 	if r.request.ProbeImage == "" {
 		return nil, []journal.Unmeasured{{ProbeSource: "workers", Why: "no --probe-image was given"}}
 	}
+
 	client, err := typed.New(config)
 	if err != nil {
 		return nil, []journal.Unmeasured{{ProbeSource: "workers", Why: err.Error()}}
 	}
+
 	targets := append([]probe.Target{{Path: probe.ByName, Port: 443}}, preferPrivate(balancerTargets(seen))...)
 	args := probesource.Args(r.internalAPIHostname(), targets, r.request.ProbeInterval)
 	membership := &probesource.Membership{Observe: r.observeCloud}
 	for _, g := range r.stored.Spec.GroupsOf(cluster.RoleNode) {
 		workers := probesource.NewWorkers(probesource.Config{Client: client, Group: g.Name, Membership: membership, Image: r.request.ProbeImage, Args: args, Shell: r.config.Shell})
-		if slices.ContainsFunc(seen.Groups, func(s cloud.Group) bool { return s.Name == g.Name && len(s.Living()) > 0 }) {
+		if hasInstances(seen, g.Name) {
 			all = append(all, workers)
 		} else {
 			missing = append(missing, journal.Unmeasured{ProbeSource: workers.Name(), Why: "the instance group had no worker when the run started"})
 		}
 	}
+
 	return all, missing
+}
+
+func hasInstances(seen *cloud.Observation, group string) bool {
+	for _, g := range seen.Groups {
+		if g.Name == group && len(g.Living()) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // preferPrivate returns the targets with private addresses, or all if there is none.
 func preferPrivate(all []probe.Target) []probe.Target {
-	private := slices.DeleteFunc(slices.Clone(all), func(t probe.Target) bool { return !t.Addr.Addr().IsPrivate() })
+	var private []probe.Target
+	for _, t := range all {
+		if t.Addr.Addr().IsPrivate() {
+			private = append(private, t)
+		}
+	}
+
 	if len(private) == 0 {
 		return all
 	}
@@ -82,6 +101,7 @@ func balancerTargets(seen *cloud.Observation) (targets []probe.Target) {
 		if lb.Unmanaged {
 			continue // it may fail without anything being wrong with the cluster
 		}
+
 		for _, a := range lb.Addresses {
 			// Each is a path of its own, so that the others do not hide one that fails.
 			path := probe.LoadBalancer
@@ -91,5 +111,6 @@ func balancerTargets(seen *cloud.Observation) (targets []probe.Target) {
 			targets = append(targets, probe.Target{Path: path, Addr: netip.AddrPortFrom(a, 443)})
 		}
 	}
+
 	return targets
 }

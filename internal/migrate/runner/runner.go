@@ -1,7 +1,8 @@
 // Package runner is the one way into a run. It makes the [Checks], which are all that can refuse a run before it takes the lock,
 // chooses the executor, and then previews or runs the plan with package reconcile.
 //
-// It asks nothing and prints nothing. A [Request] goes in and is not changed; a [Preview] or a run comes out.
+// It asks nothing and prints nothing. A [Request] goes in and is not changed; a [Preview] or a run comes out. Once a run has the lock,
+// the runner compares it with the operator's [Consent], makes the edits that the operator has chosen, and stores the [Agreement].
 package runner
 
 import (
@@ -59,16 +60,19 @@ type Runner struct {
 // Open makes the [Checks], and chooses the executor. It changes nothing. The caller calls [Runner.Close].
 func Open(ctx context.Context, request Request, backends Backends, reporter Reporter) (*Runner, error) {
 	request.ListsRefusal = request.ListsRefusal && request.DryRun
-	r := &Runner{request: request, backends: backends, reporter: reporter, api: request.Kube(), config: reconcile.Config{
+	r := &Runner{request: request, backends: backends, reporter: reporter, api: request.Kube()}
+	r.api.Transport = backends.API
+	r.config = reconcile.Config{
 		Plan: request.History.Plan, Store: request.Store, Direction: request.Direction, To: request.To,
 		Owner: request.Owner, BinaryVersion: request.BinaryVersion, Shell: request.Shell,
 		Wait: request.Wait, EndForApproval: request.EndForApproval, Gates: request.Gates, MaxOutage: request.MaxOutage,
-	}}
-	r.api.Transport = backends.API
+	}
+
 	if err := r.check(ctx); err != nil {
 		r.Close()
 		return nil, err
 	}
+
 	if lab := request.Lab; lab != nil {
 		r.config.Executor, r.config.ProbeSources = lab.Executor, lab.ProbeSources
 	} else if !request.DryRun && r.stored.Cloud != nil {

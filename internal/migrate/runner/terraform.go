@@ -33,8 +33,10 @@ func (o Options) checkTerraform(p plan.Problem) error {
 	if err := CheckModuleAddress(t.Module); err != nil {
 		return err
 	}
+
+	hasTerraformFlags := t != Terraform{}
 	switch {
-	case via != plan.Terraform && cmp.Or(t.Binary, t.Root, t.Module) != "":
+	case via != plan.Terraform && hasTerraformFlags:
 		return inputErrorf("the plan was made with --via %s; leave out --terraform, --terraform-root and --terraform-module, or plan again with --via terraform", via)
 	case t.Binary != "" && (p.Cloud != cluster.AWS || p.Endpoints != plan.Balancer):
 		return inputErrorf("--terraform works only on AWS and with --endpoints load-balancer; leave it out, and muster prints the commands of each step")
@@ -45,6 +47,7 @@ func (o Options) checkTerraform(p plan.Problem) error {
 	case o.OperatorApplies(via) && len(o.Allow) > 0:
 		return inputErrorf("--allow-change needs --terraform; if you apply the steps yourself, pass it to muster terraform check")
 	}
+
 	return nil
 }
 
@@ -58,7 +61,9 @@ func (o Options) OperatorApplies(via plan.Executor) bool {
 func (q Request) checkHandover() error {
 	h := q.History
 	next, unfinished := h.Status.Next()
-	if !q.OperatorApplies(h.Plan.Problem.Via) || !h.DrivesTerraform() || !unfinished || !h.Status.Begun || next.ID.CreatesLoadBalancer() { // the operator can complete that one
+	handsOver := h.DrivesTerraform() && q.OperatorApplies(h.Plan.Problem.Via)
+	isWithinStep := unfinished && h.Status.Begun
+	if !handsOver || !isWithinStep || next.ID.CreatesLoadBalancer() { // the operator can complete that one
 		return nil
 	}
 	return inputErrorf("step %d (%s) was started with --terraform and may be partly applied; pass --terraform PATH until the step is done or rolled back", next.Number, next.ID)
@@ -70,15 +75,19 @@ func (r *Runner) findTerraform(ctx context.Context) (*terraformexec.Config, erro
 	if o.Terraform.Binary == "" {
 		return nil, nil
 	}
+
 	binary, err := tfbin.Find(ctx, o.Terraform.Binary, cmp.Or(o.Terraform.Root, o.TargetDir))
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), inputErrorf("--terraform: %w", err))
 	}
+
 	t := &terraformexec.Config{Binary: binary, Dir: o.TargetDir, Module: o.Terraform.Module, Allow: o.Allow, Plan: plan.IDs(cfg.Plan.Steps)}
 	if cfg.Direction == journal.Abort { // which applies nothing
 		return t, nil
 	}
-	if t.Unusable = t.Preflight(ctx, cfg.Plan.Problem, r.request.DryRun); errors.Is(t.Unusable, terraformexec.ErrNotInitialized) {
+
+	t.Unusable = t.Preflight(ctx, cfg.Plan.Problem, r.request.DryRun)
+	if errors.Is(t.Unusable, terraformexec.ErrNotInitialized) {
 		r.reporter.Warn(t.Unusable.Error())
 		t.Unusable = nil
 	}
