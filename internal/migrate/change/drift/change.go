@@ -68,6 +68,7 @@ func (c Change) Checksum() string {
 	if c.Resource.Action == preview.Create {
 		fields = c.Resource.Fields
 	}
+
 	sum := sha256.New()
 	fmt.Fprintln(sum, c.Resource.Action, c.Resource.Address())
 	for _, f := range fields {
@@ -77,12 +78,15 @@ func (c Change) Checksum() string {
 		lost, gained := f.Diff()
 		fmt.Fprintf(sum, "%s %q %q\n", f.Name, lost, gained)
 	}
+
 	return hex.EncodeToString(sum.Sum(nil)[:8])
 }
 
 // CanBeKept reports whether a lifecycle override can keep today's state. Other resources may depend on one that is missing, but none on a rule.
 func (c Change) CanBeKept() bool {
-	return c.AddonEdit == nil && c.NodeSetting == nil && kops.CanLeaveAlone(c.Resource.Type) && (c.Resource.Action == preview.Modify || c.Resource.Type == ruleTask)
+	isOfTask := c.AddonEdit == nil && c.NodeSetting == nil
+	breaksNoOther := c.Resource.Action == preview.Modify || c.Resource.Type == ruleTask
+	return isOfTask && breaksNoOther && kops.CanLeaveAlone(c.Resource.Type)
 }
 
 // IsAlsoMadeByTerraform reports whether Terraform would make the change, too. It has each rule, each size and each add-on, but
@@ -95,7 +99,8 @@ func (c Change) IsAlsoMadeByTerraform() bool {
 func (c Change) ThreatensData() bool {
 	r := c.Resource
 	holdsData := slices.Contains([]string{"EBSVolume", "Disk", "Volume", "Keypair", "Secret"}, r.Type)
-	return holdsData && r.Action != preview.Modify || strings.HasPrefix(r.Name, "etcd-cluster-spec-")
+	replacesData := holdsData && r.Action != preview.Modify
+	return replacesData || strings.HasPrefix(r.Name, "etcd-cluster-spec-")
 }
 
 // IsImpossible reports whether kOps or the cloud would refuse the change. No volume can shrink (EC2 API Reference, ModifyVolume).
@@ -111,9 +116,9 @@ func (c Change) ResetsClassicHealthCheck() bool {
 
 // RestoresLifetime reports whether the change restores a maximum instance lifetime that kOps has cleared without listing that. It does so
 // whenever it changes anything else of an Auto Scaling group (v1.36.2:upup/pkg/fi/cloudup/awstasks/autoscalinggroup.go:594).
-func (c Change) RestoresLifetime() bool { return restoresLifetime(c.Field) }
+func (c Change) RestoresLifetime() bool { return setsClearedLifetime(c.Field) }
 
-func restoresLifetime(f preview.Field) bool {
+func setsClearedLifetime(f preview.Field) bool {
 	return f.Name == "MaxInstanceLifetime" && f.Old == "0" && isSet(f.New)
 }
 
@@ -131,5 +136,6 @@ func Resources(changes []Change) (resources []preview.Resource) {
 			resources = append(resources, r)
 		}
 	}
+
 	return resources
 }

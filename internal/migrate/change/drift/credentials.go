@@ -16,19 +16,18 @@ func (j judge) textEditWithCredentials(r preview.Resource, f preview.Field) (Eff
 	for _, credential := range j.Credentials {
 		own := slices.DeleteFunc(slices.Concat(lost, gained), func(line string) bool { return !hasCredential(line, credential) })
 		if len(own) > 0 {
-			replaced, lines = append(replaced, credential.Variable), append(lines, own...)
+			replaced = append(replaced, credential.Variable)
+			lines = append(lines, own...)
 		}
 	}
+
 	if len(replaced) == 0 {
 		return j.textEdit(r, f)
 	}
-	f.Text = f.Text.Map(func(line string) string {
-		if slices.Contains(lines, line) {
-			return ""
-		}
-		return line
-	})
-	if effect, text := j.textEdit(r, f); effect != Neutral {
+
+	f.Text = withoutLines(f.Text, lines)
+	effect, text := j.textEdit(r, f)
+	if effect != Neutral {
 		return effect, text
 	}
 	return Harmless, "replace these credentials with this shell's: " + strings.Join(replaced, ", ")
@@ -46,7 +45,14 @@ func hasCredential(line string, c kops.CredentialChange) bool {
 
 // endsWithValue reports whether a line of YAML, of a shell script or of an INI file sets something to a value that is not empty.
 func endsWithValue(line, value string) bool {
-	return value != "" && slices.ContainsFunc([]string{value, `"` + value + `"`, "'" + value + "'"}, func(spelling string) bool {
-		return strings.HasSuffix(line, ": "+spelling) || strings.HasSuffix(line, "="+spelling)
-	})
+	if value == "" {
+		return false
+	}
+
+	for _, spelling := range []string{value, `"` + value + `"`, "'" + value + "'"} {
+		if strings.HasSuffix(line, ": "+spelling) || strings.HasSuffix(line, "="+spelling) {
+			return true
+		}
+	}
+	return false
 }

@@ -4,8 +4,9 @@
 // what was edited in the spec and never applied. The evidence for both is the baseline: a preview of the unedited spec by the kOps that
 // last updated the cluster. Whatever that lists comes neither from the migration nor from the new release.
 //
-// [Cluster.Changes] is the only judge of a preview: before a run, before each update, and in the last step. A change is harmless only
-// if a rule of this package says so. The package is pure, and its texts have no secrets.
+// [Cluster.Changes] judges each preview: before a run, before each update, and in the last step. A change blocks unless a rule calls it
+// harmless. Those rules are in this package, except for what follows from a plan, which package change knows. If kOps fails instead of
+// making a preview, [Cluster.Refusals] names the cause. The package is pure, and its texts have no secrets.
 package drift
 
 import (
@@ -56,6 +57,7 @@ func (c Cluster) Changes(p preview.Result) (all []Change) {
 		}
 		all = append(all, change)
 	}
+
 	for _, r := range c.Effective(p.Resources) {
 		switch r.Action {
 		case preview.Create:
@@ -72,6 +74,7 @@ func (c Cluster) Changes(p preview.Result) (all []Change) {
 			add(r, preview.Field{Unreadable: true}, Unclassified, notUnderstood)
 		}
 	}
+
 	return append(all, j.lostEdits()...)
 }
 
@@ -81,7 +84,13 @@ const notUnderstood = "make a change that Muster cannot read from kOps's preview
 // knows. There it lists, after every update, resources that it does not find and fields that it has on one side only.
 func (j judge) isDoubtful(c Change) bool {
 	f := c.Field
-	if j.provider() == "aws" || !c.Blocks() || c.ThreatensData() || c.Resource.Action == preview.Delete || f.Text != nil || f.Unreadable {
+	if j.provider() == "aws" || !c.Blocks() {
+		return false
+	}
+
+	isTooRisky := c.ThreatensData() || c.Resource.Action == preview.Delete
+	isPlainValue := f.Text == nil && !f.Unreadable
+	if isTooRisky || !isPlainValue {
 		return false
 	}
 	return !isSet(f.Old) || !isSet(f.New)
@@ -95,7 +104,7 @@ var harmlessToCreate = []string{
 
 func (j judge) creation(r preview.Resource) (Effect, string) {
 	switch {
-	case slices.ContainsFunc(r.Fields, func(f preview.Field) bool { return f.Unreadable }):
+	case r.HasUnreadableField():
 		return Unclassified, notUnderstood
 	case r.Type == ruleTask:
 		return j.newRule(ruleOf(r))
@@ -104,6 +113,7 @@ func (j judge) creation(r preview.Resource) (Effect, string) {
 	case slices.Contains(harmlessToCreate, r.Type):
 		return Harmless, describeCreation(r)
 	}
+
 	return Unclassified, describeCreation(r)
 }
 
@@ -118,18 +128,23 @@ func (j judge) modification(r preview.Resource, f preview.Field) (Effect, string
 	case f.Text != nil:
 		return j.textEditWithCredentials(r, f)
 	}
+
 	effect := valueEffect(f)
 	verb := verbs[effect]
 	if f.New == "false" {
 		verb = "turn off"
 	}
+
 	text := fmt.Sprintf("%s %s%s", verb, f.Name, describeValues(f))
-	switch g, ofGroup := j.groupOf(r); {
+
+	g, ofGroup := j.groupOf(r)
+	switch {
 	case ofGroup && f.Name == "MaxSize" && r.Type == groupTask:
 		text += describeTerminations(g, f)
 	case j.Edited && j.apiAccessReplaces(r, f):
 		return Harmless, text + ", whose clients spec.kubernetesApiAccess admits"
 	}
+
 	return effect, text
 }
 

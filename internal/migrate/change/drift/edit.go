@@ -67,12 +67,14 @@ func (e Edit) flags() (flags []string) {
 	if e.unset != "" {
 		flags = append(flags, "--unset", e.unset)
 	}
+
 	for _, assignment := range e.set {
 		if strings.ContainsAny(assignment, ",\"\n") { // kOps reads the flag as CSV
 			assignment = `"` + strings.ReplaceAll(assignment, `"`, `""`) + `"`
 		}
 		flags = append(flags, "--set", assignment)
 	}
+
 	return flags
 }
 
@@ -111,7 +113,9 @@ func (j judge) todaysState(c Change) (_ Edit, ok bool) {
 	appendEach := func(group, path string) Edit {
 		return Edit{group: group, set: lists.Map(lost, func(i preview.Item) string { return path + "=" + i.Value })}
 	}
-	switch field := r.Type + "." + f.Name; {
+
+	field := r.Type + "." + f.Name
+	switch {
 	case c.AddonEdit != nil:
 		return j.editForAddon(*c.AddonEdit)
 	case f.Unreadable:
@@ -119,7 +123,7 @@ func (j judge) todaysState(c Change) (_ Edit, ok bool) {
 		return j.todaysAccess(r)
 	case field == "IAMRolePolicy.ExternalPolicies":
 		role, isOfGroups := strings.CutSuffix(r.Name, "-policyoverride")
-		policies := strings.Join(valuesOf(f.Old), ",")
+		policies := strings.Join(displayedItems(f.Old), ",")
 		return Edit{set: []string{"spec.externalPolicies=" + strings.Replace(role, "master", "control-plane", 1) + "=" + policies}}, isOfGroups && policies != ""
 	case r.Type == kops.IAMRolePolicyTask:
 		return j.todaysStatements(r)
@@ -140,6 +144,7 @@ func (j judge) todaysState(c Change) (_ Edit, ok bool) {
 		member := j.etcdMemberOf(r)
 		return setField("", member+"."+volumePaths[field], f), member != ""
 	}
+
 	return Edit{}, false
 }
 
@@ -168,11 +173,11 @@ func (c Cluster) withExternalBalancers(group string, balancers []preview.Item) E
 func setField(group, path string, f preview.Field) Edit {
 	switch {
 	case strings.HasPrefix(f.Old, "["):
-		return setList(group, path, valuesOf(f.Old))
+		return setList(group, path, displayedItems(f.Old))
 	case f.Name == "MaxInstanceLifetime":
 		return Edit{group: group, set: []string{path + "=" + f.Old + "s"}}
 	}
-	return Edit{group: group, set: []string{path + "=" + valuesOf(f.Old)[0]}}
+	return Edit{group: group, set: []string{path + "=" + displayedItems(f.Old)[0]}}
 }
 
 // etcdMemberOf returns the path of the etcd member that has a volume; empty if none has.

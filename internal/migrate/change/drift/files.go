@@ -1,14 +1,12 @@
 package drift
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
@@ -33,7 +31,11 @@ func (j judge) textEdit(r preview.Resource, f preview.Field) (Effect, string) {
 	lost, gained := t.Lines()
 	text := describeText(f.Name, lost, gained)
 	switch {
-	case r.Name == completedSpec, !t.Differs(), f.Name == "Contents" && hasSameValue(t, nil), j.followsTheGroups(r, t), j.lacksOnlyTheBalancer(t):
+	case r.Name == completedSpec, !t.Differs():
+		return Neutral, text
+	case f.Name == "Contents" && hasSameValue(t, nil):
+		return Neutral, text
+	case j.followsTheGroups(r, t), j.lacksOnlyTheBalancer(t):
 		return Neutral, text
 	case dropsDigests(t):
 		return Removes, text
@@ -46,6 +48,7 @@ func (j judge) textEdit(r preview.Resource, f preview.Field) (Effect, string) {
 	case len(lost) > 0 && len(gained) == 0:
 		return Removes, text
 	}
+
 	return Unclassified, text
 }
 
@@ -58,46 +61,78 @@ func withoutChecksum(line string) string {
 
 // followsTheGroups reports whether a file is only told the sizes and instance types that the groups have, or get in the same update.
 func (j judge) followsTheGroups(r preview.Resource, t *preview.Text) bool {
-	if j.Cloud == nil || t.Map(func(line string) string { return machineTypeLine.ReplaceAllString(withoutSizes(line), "$1") }).Differs() {
+	if j.Cloud == nil {
 		return false
 	}
+
+	rest := t.Map(func(line string) string { return machineTypeLine.ReplaceAllString(withoutSizes(line), "$1") })
+	if rest.Differs() {
+		return false
+	}
+
 	_, gained := t.Lines()
-	return !slices.ContainsFunc(gained, func(line string) bool { return !j.isOfAGroup(r, line) })
+	for _, line := range gained {
+		if !j.isOfAGroup(r, line) {
+			return false
+		}
+	}
+	return true
 }
 
 func withoutSizes(line string) string { return nodeGroupLine.ReplaceAllString(line, "$1$3") }
 
 // isOfAGroup reports whether a line of a file has the sizes or the instance type that a group has after the update.
 func (j judge) isOfAGroup(r preview.Resource, line string) bool {
-	return j.Cloud != nil && slices.ContainsFunc(j.Cloud.Groups, func(g cloud.Group) bool {
+	if j.Cloud == nil {
+		return false
+	}
+
+	for _, g := range j.Cloud.Groups {
 		sizes := j.after(groupTask, g.ID, "MinSize", g.Min) + ":" + j.after(groupTask, g.ID, "MaxSize", g.Max)
-		return strings.HasSuffix(line, "--nodes="+sizes+":"+g.ID) ||
-			r.Name == "nodeupconfig-"+g.Name && strings.HasSuffix(line, ": "+j.after(templateTask, g.ID, "InstanceType", g.Template.MachineType))
-	})
+		if strings.HasSuffix(line, "--nodes="+sizes+":"+g.ID) {
+			return true
+		}
+
+		machineType := j.after(templateTask, g.ID, "InstanceType", g.Template.MachineType)
+		if r.Name == "nodeupconfig-"+g.Name && strings.HasSuffix(line, ": "+machineType) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // lacksOnlyTheBalancer reports whether a file would only lose the addresses of a load balancer that the preview has not found. The update
 // finds it.
 func (j judge) lacksOnlyTheBalancer(t *preview.Text) bool {
-	if !slices.ContainsFunc(j.preview.Resources, func(r preview.Resource) bool { return r.Action == preview.Create && j.isNeverFound(r) }) {
+	missesBalancer := slices.ContainsFunc(j.preview.Resources, func(r preview.Resource) bool { return r.Action == preview.Create && j.isNeverFound(r) })
+	if !missesBalancer {
 		return false
 	}
+
 	lines := []string{"ApiserverAdditionalIPs:", "APIServerIPs:"}
 	for _, lb := range j.Cloud.LoadBalancers {
 		lines = append(lines, lists.Map(lb.Addresses, func(a netip.Addr) string { return "- " + a.String() })...)
 	}
-	return !t.Map(func(line string) string {
+	return !withoutLines(t, lines).Differs()
+}
+
+func withoutLines(t *preview.Text, lines []string) *preview.Text {
+	return t.Map(func(line string) string {
 		if slices.Contains(lines, line) {
 			return ""
 		}
 		return line
-	}).Differs()
+	})
 }
 
 // after returns the value that a field of a resource has after the update.
 func (j judge) after(task, name, field string, today any) string {
 	r, _ := lists.Find(j.preview.Resources, func(r preview.Resource) bool { return r.Type == task && r.Name == name })
-	return cmp.Or(r.Field(field).New, fmt.Sprint(today))
+	if value := r.Field(field).New; value != "" {
+		return value
+	}
+	return fmt.Sprint(today)
 }
 
 func differsOnlyInDigests(t *preview.Text) bool {
@@ -111,8 +146,9 @@ func (c Change) DropsDigests() bool {
 
 func dropsDigests(t *preview.Text) bool {
 	lost, gained := t.Lines()
-	return differsOnlyInDigests(t) && slices.ContainsFunc(lost, imageDigest.MatchString) &&
-		slices.ContainsFunc(gained, func(line string) bool { return !imageDigest.MatchString(line) })
+	hadDigest := slices.ContainsFunc(lost, imageDigest.MatchString)
+	lacksDigest := slices.ContainsFunc(gained, func(line string) bool { return !imageDigest.MatchString(line) })
+	return hadDigest && lacksDigest && differsOnlyInDigests(t)
 }
 
 // Values returns what a change overwrites and what it writes, without the checksums of other files.
@@ -132,9 +168,12 @@ func (c Change) Without(omits func(line string) bool) Change {
 	if c.Field.Text == nil || isPolicy(c.Field) {
 		return c
 	}
+
 	lost, gained := c.Field.Text.Map(withoutChecksum).Lines()
 	lost, gained = slices.DeleteFunc(lost, omits), slices.DeleteFunc(gained, omits)
-	c.Field.Text, c.Text = &preview.Text{Passages: []preview.Passage{{Old: lost, New: gained}}}, describeText(c.Field.Name, lost, gained)
+
+	c.Field.Text = &preview.Text{Passages: []preview.Passage{{Old: lost, New: gained}}}
+	c.Text = describeText(c.Field.Name, lost, gained)
 	return c
 }
 
@@ -164,11 +203,14 @@ const maxLines = 6
 func describeLines(lines []string) string {
 	var shown []string
 	for _, line := range lines {
-		if text := describeLine(strings.TrimSpace(line)); text != "" && len(shown) < maxLines {
+		text := describeLine(strings.TrimSpace(line))
+		if text != "" && len(shown) < maxLines {
 			shown = append(shown, text)
 		}
 	}
-	switch more := len(lines) - len(shown); {
+
+	more := len(lines) - len(shown)
+	switch {
 	case len(lines) == 0:
 		return "nothing"
 	case len(shown) == 0:
@@ -176,6 +218,7 @@ func describeLines(lines []string) string {
 	case more > 0:
 		return strings.Join(shown, ", ") + " and " + humanize.Count(more, "other line")
 	}
+
 	return strings.Join(shown, ", ")
 }
 
@@ -188,8 +231,11 @@ func describeLine(line string) string {
 	if m == nil {
 		return ""
 	}
+
 	key, separator, value := m[1], m[2], m[3]
-	if secretKey.MatchString(key) || !plainValue.MatchString(value) && (!publicKey.MatchString(key) || !word.MatchString(value)) {
+	isPublicWord := publicKey.MatchString(key) && word.MatchString(value)
+	isSafe := plainValue.MatchString(value) || isPublicWord
+	if secretKey.MatchString(key) || !isSafe {
 		return `"` + key + separator + `(not shown)"`
 	}
 	return `"` + redact.Text(key+separator+shortenDigests(value)) + `"`

@@ -34,10 +34,18 @@ func (c Cluster) ingressOf(id string) (rules []cloud.Ingress, known bool) {
 // groupsOfBalancerIn returns the additional security groups of the API's load balancer, if a change only gives them to a launch template.
 func (c Cluster) groupsOfBalancerIn(change Change) []string {
 	lost, gained := change.Field.Diff()
-	ids := lists.Map(gained, func(i preview.Item) string { return i.Value })
-	if change.Resource.Type != templateTask || len(lost) > 0 || slices.ContainsFunc(ids, func(id string) bool { return !slices.Contains(c.additionalGroups(), id) }) {
+	if change.Resource.Type != templateTask || len(lost) > 0 {
 		return nil
 	}
+
+	var ids []string
+	for _, group := range gained {
+		if !slices.Contains(c.additionalGroups(), group.Value) {
+			return nil
+		}
+		ids = append(ids, group.Value)
+	}
+
 	return ids
 }
 
@@ -50,10 +58,13 @@ func (c Cluster) describeGroupsOfBalancer(change Change) string {
 		if known {
 			admits = "which admits " + describeItems(lists.Map(rules, describeIngress))
 		}
-		if !known || slices.ContainsFunc(rules, func(r cloud.Ingress) bool { return r.Low != kops.APIPort || r.High != kops.APIPort }) {
+
+		opensOtherPort := slices.ContainsFunc(rules, func(r cloud.Ingress) bool { return r.Low != kops.APIPort || r.High != kops.APIPort })
+		if !known || opensOtherPort {
 			texts = append(texts, fmt.Sprintf("the load balancer's security group %s, %s", id, admits))
 		}
 	}
+
 	if len(texts) == 0 {
 		return ""
 	}
@@ -82,6 +93,7 @@ func (c Cluster) withoutGroupsOfBalancer() Edit {
 			}
 		}
 	}
+
 	return e
 }
 
@@ -97,10 +109,21 @@ func (c Cluster) apiAccessReplaces(r preview.Resource, f preview.Field) bool {
 	if r.Type != kops.ClassicBalancerTask || f.Name != "SecurityGroups" || len(gained) > 0 || r.Field("Listeners").Name != "" {
 		return false
 	}
-	return !slices.ContainsFunc(lost, func(group preview.Item) bool {
+
+	for _, group := range lost {
 		rules, known := c.ingressOf(group.Value)
-		return !known || slices.ContainsFunc(rules, func(r cloud.Ingress) bool { return r.Covers(kops.APIPort) && !c.apiAccessAdmits(r.Source) })
-	})
+		if !known {
+			return false
+		}
+
+		for _, ingress := range rules {
+			if ingress.Covers(kops.APIPort) && !c.apiAccessAdmits(ingress.Source) {
+				return false
+			}
+		}
+	}
+
+	return true
 }
 
 // sourcesOfOtherGroups returns whom the other security groups of a load balancer admit to the API, if a rule is for that load balancer's API port.
@@ -108,6 +131,7 @@ func (c Cluster) sourcesOfOtherGroups(r rule) (sources []string) {
 	if c.Cloud == nil || r.protocol != "tcp" || r.ports != fmt.Sprint(kops.APIPort) {
 		return nil
 	}
+
 	for _, lb := range c.Cloud.LoadBalancers {
 		for _, id := range lb.SecurityGroups {
 			for _, ingress := range c.Cloud.Network.Ingress[id] {
@@ -117,5 +141,6 @@ func (c Cluster) sourcesOfOtherGroups(r rule) (sources []string) {
 			}
 		}
 	}
+
 	return sources
 }

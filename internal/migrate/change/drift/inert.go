@@ -60,12 +60,15 @@ func (c Cluster) Effective(resources []preview.Resource) (effective []preview.Re
 					fields = append(fields, f)
 				}
 			}
-			if r.Fields = fields; len(fields) == 0 {
+
+			if len(fields) == 0 {
 				continue
 			}
+			r.Fields = fields
 		}
 		effective = append(effective, r)
 	}
+
 	return effective
 }
 
@@ -80,7 +83,8 @@ func (c Cluster) isNeverFound(r preview.Resource) bool {
 
 // corrected returns a field with what Muster has read from the cloud, and without what kOps does not send.
 func (c Cluster) corrected(r preview.Resource, f preview.Field) preview.Field {
-	switch g, ofGroup := c.groupOf(r); {
+	g, ofGroup := c.groupOf(r)
+	switch {
 	case ofGroup && f.Name == "Tags":
 		return f.WithEntries(g.Tags)
 	case ofGroup && f.Name == "CapacityRebalance" && g.CapacityRebalance != nil:
@@ -88,6 +92,7 @@ func (c Cluster) corrected(r preview.Resource, f preview.Field) preview.Field {
 	case f.Name == "BlockDeviceMappings":
 		f.New = unsentThroughput.ReplaceAllString(unsentKey.ReplaceAllString(f.New, "${1}null"), "${1}null$2")
 	}
+
 	return f
 }
 
@@ -99,7 +104,8 @@ var (
 
 // effectivePart returns what an update would change of a field, and whether that is anything.
 func (c Cluster) effectivePart(r preview.Resource, f preview.Field) (_ preview.Field, changes bool) {
-	switch limit := limits[c.provider()][r.Type+"."+f.Name]; {
+	limit := limits[c.provider()][r.Type+"."+f.Name]
+	switch {
 	case limit == neverSent, f.Name == "WellKnownServices": // which only tells kOps's other tasks what an address is for
 		return f, false
 	case r.Type == "IAMInstanceProfile" && strings.Contains(f.New, "kubernetes.io/cluster/"+c.Name+": shared"): // which is the operator's own
@@ -116,6 +122,7 @@ func (c Cluster) effectivePart(r preview.Resource, f preview.Field) (_ preview.F
 	case limit == onlyAdded:
 		f = f.Keeping(func(lost preview.Item) bool { return !f.IsMap() || !isOverwritten(lost, f) })
 	}
+
 	return f, f.Differs()
 }
 
@@ -133,6 +140,7 @@ func isLeftOpen(r preview.Resource, f preview.Field) bool {
 	if f.Name == "MixedInstanceOverrides" { // a spec with a mixed instances policy always has a Spot price, if only an empty one
 		return f.New == preview.Unset && r.Field("MixedSpotMaxPrice").New != preview.Unset
 	}
+
 	isDifference := func(f preview.Field) bool {
 		return f.New != preview.Unset || strings.HasPrefix(f.Old, "[") || f.IsMap()
 	}

@@ -20,14 +20,20 @@ func (c Change) MayDelete(all []Change) (rules []preview.Resource) {
 	if c.Resource.Action != preview.Delete || c.Resource.Type != ruleTask || parts == nil {
 		return nil
 	}
-	firstPort, lastPort, cidr, group := cmp.Or(parts[1], "0"), cmp.Or(parts[2], parts[1], "0"), parts[3], parts[4]
+
+	firstPort := cmp.Or(parts[1], "0")
+	lastPort := cmp.Or(parts[2], firstPort)
+	cidr, group := parts[3], parts[4]
+
 	for _, other := range all {
 		r := other.Resource
-		if r.Type == ruleTask && other.Field.Name == "Delete" && other.Field.New == "true" &&
-			strings.Contains(r.Name, "-from-"+group+"-to-") && strings.HasSuffix(r.Name, cidr+"-"+firstPort+"-"+lastPort) {
+		isDeletedRule := r.Type == ruleTask && other.Field.Name == "Delete" && other.Field.New == "true"
+		fitsName := strings.Contains(r.Name, "-from-"+group+"-to-") && strings.HasSuffix(r.Name, cidr+"-"+firstPort+"-"+lastPort)
+		if isDeletedRule && fitsName {
 			rules = append(rules, r)
 		}
 	}
+
 	return rules
 }
 

@@ -15,31 +15,49 @@ import (
 // It is all that can be told without a baseline. It also finds the settings that a launch template loses, which kOps lists only if it
 // writes a new version for another reason.
 func (c Cluster) Unexpected(migration preview.Result) (unexpected []Change) {
-	newBalancer := slices.ContainsFunc(migration.Resources, func(r preview.Resource) bool { return r.Action == preview.Create && r.Type == kops.NetworkBalancerTask })
+	newBalancer := slices.ContainsFunc(migration.Resources, func(r preview.Resource) bool {
+		return r.Action == preview.Create && r.Type == kops.NetworkBalancerTask
+	})
+
 	all := c.Changes(migration)
 	for _, change := range all {
-		switch r, f := change.Resource, change.Field; {
+		r, f := change.Resource, change.Field
+		switch {
 		case f.Unreadable, change.AddonEdit != nil:
 		case !change.Blocks(), change.Effect == Unclassified, f.Text != nil, slices.Contains(balancerTasks, r.Type):
 			continue
 		case closesGossipPorts(change), c.isOnlyLeasesRule(change.MayDelete(all)):
 			continue
 		case r.Action == preview.Create:
-			// An NLB keeps the clients' addresses, so the control plane has to admit them.
-			rule := ruleOf(r)
-			if r.Type != ruleTask || rule.source == "" || rule.egress || rule.groupID == "" || newBalancer && rule.ports != "22" && !strings.HasPrefix(rule.group, "api-elb.") {
+			if !admitsNewClients(r, newBalancer) {
 				continue
 			}
 		case newBalancer && f.Name == "LoadBalancers" && !c.detachesOtherBalancer(f):
 			continue
 		case newBalancer && len(c.groupsOfBalancerIn(change)) > 0:
-			if change.Text, change.OfMigration = c.describeGroupsOfBalancer(change), true; change.Text == "" {
+			change.Text = c.describeGroupsOfBalancer(change)
+			change.OfMigration = true
+			if change.Text == "" {
 				continue
 			}
 		}
 		unexpected = append(unexpected, change)
 	}
+
 	return unexpected
+}
+
+// admitsNewClients reports whether a created resource is a rule that opens an existing security group to addresses that it does not
+// admit today.
+func admitsNewClients(created preview.Resource, newBalancer bool) bool {
+	rule := ruleOf(created)
+	if created.Type != ruleTask || rule.source == "" || rule.egress || rule.groupID == "" {
+		return false
+	}
+
+	// An NLB keeps the clients' addresses, so the control plane has to admit them.
+	isForNewBalancer := newBalancer && rule.ports != "22" && !strings.HasPrefix(rule.group, "api-elb.")
+	return !isForNewBalancer
 }
 
 // Beside returns the unexpected changes of a migration that its baseline lacks. Those are the migration's own, except for what was
@@ -74,8 +92,18 @@ func closesGossipPorts(c Change) bool {
 	if c.Resource.Action == preview.Delete {
 		return c.Resource.Type == ruleTask && gossipPorts.MatchString(c.Resource.Name)
 	}
+
 	lost, gained := c.Field.Diff()
-	return c.Resource.Type == "FirewallRule" && len(gained) == 0 && !slices.ContainsFunc(lost, func(i preview.Item) bool { return !gossipPorts.MatchString(i.Value) })
+	if c.Resource.Type != "FirewallRule" || len(gained) > 0 {
+		return false
+	}
+
+	for _, ports := range lost {
+		if !gossipPorts.MatchString(ports.Value) {
+			return false
+		}
+	}
+	return true
 }
 
 // Needed returns the types of resources of which a migration changes some for its own sake, so that no lifecycle override may leave them
@@ -86,22 +114,31 @@ func (c Cluster) Needed(migration, baseline preview.Result, createsBalancer bool
 	if onAWS && !createsBalancer {
 		return nil
 	}
+
 	listed := func(p preview.Result) []Change {
 		p.Resources = slices.Concat(p.Resources, p.Withheld)
 		return c.Changes(p)
 	}
+
 	earlier := listed(baseline)
 	for _, change := range listed(migration) {
 		r := change.Resource
 		isEarlier := slices.ContainsFunc(earlier, func(e Change) bool { return e.HasSameSubject(change) && e.Field.Equal(change.Field) })
-		if !isEarlier && change.Effect != Neutral && change.AddonEdit == nil && kops.CanLeaveAlone(r.Type) && (!onAWS || r.AffectsControlPlaneAccess() && r.Type != kops.ClassicBalancerTask) {
+		isOfMigration := !isEarlier && change.Effect != Neutral && change.AddonEdit == nil
+		isForNewBalancer := r.AffectsControlPlaneAccess() && r.Type != kops.ClassicBalancerTask
+		if isOfMigration && kops.CanLeaveAlone(r.Type) && (!onAWS || isForNewBalancer) {
 			types = lists.Union(types, []string{r.Type})
 		}
 	}
+
 	if migration.Uncreated > baseline.Uncreated { // kOps does not say of which type
-		types = lists.Union(types, slices.DeleteFunc(slices.Clone(overridden), func(task string) bool {
-			return onAWS && !slices.Contains([]string{kops.NetworkBalancerTask, "NetworkLoadBalancerListener", "TargetGroup", ruleTask}, task)
-		}))
+		ofNewBalancer := []string{kops.NetworkBalancerTask, "NetworkLoadBalancerListener", "TargetGroup", ruleTask}
+		for _, task := range overridden {
+			if !onAWS || slices.Contains(ofNewBalancer, task) {
+				types = lists.Union(types, []string{task})
+			}
+		}
 	}
+
 	return types
 }

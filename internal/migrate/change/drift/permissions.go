@@ -22,15 +22,18 @@ func parsePermissions(sets ...[]string) (all []permissions, ok bool) {
 			if document == "" {
 				continue
 			}
+
 			p, err := policy.Parse("", []byte(document))
 			if err != nil {
 				return nil, false
 			}
+
 			for _, s := range p.Statements {
 				all[i] = append(all[i], split(s)...)
 			}
 		}
 	}
+
 	return all, true
 }
 
@@ -42,6 +45,7 @@ func split(s policy.Statement) (parts permissions) {
 	case s.Action.Not:
 		return permissions{s}
 	}
+
 	for _, action := range s.Action.Patterns {
 		s.Action.Patterns = []string{action}
 		parts = append(parts, s)
@@ -52,19 +56,30 @@ func split(s policy.Statement) (parts permissions) {
 func isAllow(s policy.Statement) bool { return s.Effect == policy.Allow }
 func isDeny(s policy.Statement) bool  { return s.Effect == policy.Deny }
 
-// missedIn returns the statements whose effect others do not have. whole are the permissions of which p is a part. What cannot be proven
-// counts as missed.
-func (p permissions) missedIn(others, whole permissions) permissions {
+// notCoveredBy returns the statements whose effect others do not have. whole are the permissions of which p is a part. What cannot be proven
+// counts as not covered.
+func (p permissions) notCoveredBy(others, whole permissions) (rest permissions) {
 	denials := slices.DeleteFunc(slices.Clone(whole), isAllow)
-	return slices.DeleteFunc(slices.Clone(p), func(s policy.Statement) bool {
-		switch {
-		case slices.ContainsFunc(others, func(other policy.Statement) bool { return reflect.DeepEqual(s, other) }):
-			return true
-		case isDeny(s):
-			return append(permissions{s}, others...).covers(others)
+	for _, s := range p {
+		if !others.haveEffectOf(s, denials) {
+			rest = append(rest, s)
 		}
-		return others.covers(append(permissions{s}, denials...))
-	})
+	}
+	return rest
+}
+
+// haveEffectOf reports whether adding a statement, which some denials limit, is proven to change nothing.
+func (p permissions) haveEffectOf(s policy.Statement, denials permissions) bool {
+	for _, own := range p {
+		if reflect.DeepEqual(s, own) {
+			return true
+		}
+	}
+
+	if isDeny(s) {
+		return append(permissions{s}, p...).covers(p)
+	}
+	return p.covers(append(permissions{s}, denials...))
 }
 
 // covers reports whether p is proven to allow every request that others allow.
@@ -78,9 +93,14 @@ func (p permissions) asPolicies() []policy.Policy {
 
 // mentions reports whether an action is allowed on any resource.
 func (p permissions) mentions(action string) bool {
-	return slices.ContainsFunc(p, func(s policy.Statement) bool {
-		return isAllow(s) && s.Action.Not != slices.ContainsFunc(s.Action.Patterns, func(pattern string) bool { return policy.MatchesAction(pattern, action) })
-	})
+	for _, s := range p {
+		isListed := slices.ContainsFunc(s.Action.Patterns, func(pattern string) bool { return policy.MatchesAction(pattern, action) })
+		isSelected := isListed != s.Action.Not
+		if isAllow(s) && isSelected {
+			return true
+		}
+	}
+	return false
 }
 
 // merged returns the statements with the actions of equal ones together.
@@ -90,12 +110,14 @@ func (p permissions) merged() (statements []policy.Statement) {
 			m.Action.Patterns = s.Action.Patterns
 			return !s.Action.Not && reflect.DeepEqual(m, s)
 		})
+
 		if i < 0 {
 			statements = append(statements, s)
 		} else {
 			statements[i].Action.Patterns = lists.Union(statements[i].Action.Patterns, s.Action.Patterns)
 		}
 	}
+
 	return statements
 }
 
@@ -107,6 +129,7 @@ func (p permissions) String() string {
 		}
 		return strings.Join(s.Patterns, ", ")
 	}
+
 	return describeItems(lists.Map(p.merged(), func(s policy.Statement) string {
 		text := selection(s.Action)
 		if isDeny(s) {
@@ -115,6 +138,7 @@ func (p permissions) String() string {
 		if resources := selection(s.Resource); resources != "*" {
 			text += " on " + resources
 		}
+
 		for _, c := range s.Conditions {
 			text += fmt.Sprintf(" if %s %s %s", c.Key, c.Operator, strings.Join(c.Values, " or "))
 		}
@@ -130,6 +154,7 @@ func (p permissions) forSpec() (_ string, ok bool) {
 	if len(p) == 0 {
 		return "", true
 	}
+
 	var document struct{ Statement json.RawMessage }
 	data, err := json.Marshal(p.asPolicies()[0])
 	if err == nil {

@@ -49,15 +49,18 @@ func (c Cluster) roleOf(policy preview.Resource) (role cloud.Role, _ roleKey) {
 func (c Cluster) versions(r preview.Resource) (today string, readings []string) {
 	role, key := c.roleOf(r)
 	if r.Action == preview.Create {
-		if statements := c.Spec.Cluster.At("additionalPolicies", key.key).Text(); statements != "" && strings.HasPrefix(r.Name, additionalPrefix) {
+		statements := c.Spec.Cluster.At("additionalPolicies", key.key).Text()
+		if statements != "" && strings.HasPrefix(r.Name, additionalPrefix) {
 			return "", []string{`{"Version":"` + policy.Version2012 + `","Statement":` + statements + "}"}
 		}
 		return "", nil
 	}
+
 	text := r.Field(documentField).Text
 	if text == nil {
 		return "", nil
 	}
+
 	// kOps's diff is against today's document in this layout (v1.36.2:upup/pkg/fi/cloudup/awstasks/iamrolepolicy.go:126).
 	whole := *text
 	var document any
@@ -65,6 +68,7 @@ func (c Cluster) versions(r preview.Resource) (today string, readings []string) 
 		data, _ := json.MarshalIndent(document, "", "  ") // it was read from JSON
 		whole.Today = string(data)
 	}
+
 	today, readings = whole.Whole()
 	return today, slices.DeleteFunc(readings, func(text string) bool { return text != "" && !json.Valid([]byte(text)) }) // a passage in a wrong place
 }
@@ -75,6 +79,7 @@ func (c Cluster) PolicyVersions(role cloud.Role, p preview.Result) map[string][]
 	for name, document := range role.Policies {
 		all[name] = []string{document}
 	}
+
 	for _, r := range p.Resources {
 		if r.Type != kops.IAMRolePolicyTask || roleNameOf(r) != role.Name {
 			continue
@@ -83,6 +88,7 @@ func (c Cluster) PolicyVersions(role cloud.Role, p preview.Result) map[string][]
 			all[r.Name] = append(all[r.Name], readings...)
 		}
 	}
+
 	return all
 }
 
@@ -98,12 +104,14 @@ func (j judge) policyChanges(r preview.Resource) (all []policyChange) {
 	before, after := map[string]string{}, map[string]string{}
 	maps.Copy(before, role.Policies)
 	maps.Copy(after, role.Policies)
+
 	for _, other := range j.preview.Resources {
 		if other.Type == kops.IAMRolePolicyTask && other.Name != r.Name && roleNameOf(other) == roleNameOf(r) {
 			_, readings := j.versions(other)
 			after[other.Name] = cmp.Or(readings...) // one that cannot be read allows nothing
 		}
 	}
+
 	today, readings := j.versions(r)
 	for _, reading := range readings {
 		before[r.Name], after[r.Name] = today, reading
@@ -113,12 +121,13 @@ func (j judge) policyChanges(r preview.Resource) (all []policyChange) {
 		}
 		all = append(all, policyChange{parsed[0], parsed[1], parsed[2], parsed[3]})
 	}
+
 	return all
 }
 
 // diff returns the statements of the policy whose effect the role loses, and those whose effect it gains.
 func (c policyChange) diff() (lost, gained permissions) {
-	return c.old.missedIn(c.after, c.before), c.now.missedIn(c.before, c.after)
+	return c.old.notCoveredBy(c.after, c.before), c.now.notCoveredBy(c.before, c.after)
 }
 
 // newPolicy classifies the creation of an inline policy.
@@ -141,25 +150,31 @@ func (j judge) policyEdit(r preview.Resource, f preview.Field) (Effect, string) 
 	if r.Type == kops.IAMRolePolicyTask {
 		changes = j.policyChanges(r)
 	}
+
 	switch {
 	case len(changes) == 0 && hasSameValue(f.Text, listsAsSets):
 		return Neutral, "rewrite " + f.Name + same
 	case len(changes) == 0:
 		return Unclassified, describeTerms(f)
 	}
+
 	for _, change := range changes {
 		lost, gained := change.diff()
 		effect := Opens
 		if slices.ContainsFunc(lost, isAllow) || slices.ContainsFunc(gained, isDeny) {
 			effect = Removes
 		}
-		switch values := " " + f.Name + describeChange(lost.String(), gained.String()); {
-		case len(lost) > 0 && len(gained) > 0, slices.ContainsFunc(slices.Concat(lost, gained), isDeny):
+
+		values := " " + f.Name + describeChange(lost.String(), gained.String())
+		changesDenial := slices.ContainsFunc(slices.Concat(lost, gained), isDeny)
+		switch {
+		case len(lost) > 0 && len(gained) > 0, changesDenial:
 			return effect, "change" + values
 		case len(lost)+len(gained) > 0:
 			return effect, verbs[effect] + values
 		}
 	}
+
 	return Neutral, "rewrite " + f.Name + same
 }
 
@@ -183,12 +198,14 @@ func (j judge) todaysStatements(r preview.Resource) (_ Edit, ok bool) {
 	if !ok || key.path == "" || role.Name == "" {
 		return Edit{}, false
 	}
+
 	statements := parsed[0]
 	own, _ := lists.Find(j.preview.Resources, func(r preview.Resource) bool { return r.Type == kops.IAMRolePolicyTask && r.Name == role.Name })
 	if changes := j.policyChanges(own); len(changes) > 0 {
 		c := changes[0]
-		statements = append(statements, c.old.missedIn(slices.Concat(c.now, statements), c.before)...)
+		statements = append(statements, c.old.notCoveredBy(slices.Concat(c.now, statements), c.before)...)
 	}
+
 	text, ok := statements.forSpec()
 	return Edit{set: []string{"spec.additionalPolicies=" + key.path + "=" + text}}, ok
 }
@@ -198,16 +215,20 @@ func (c Cluster) LostActions(p preview.Result) map[string][]string {
 	all := map[string][]string{}
 	for _, r := range p.Resources {
 		// The policy of an add-on's service account changes with the add-on.
-		if role, _ := c.roleOf(r); r.Type != kops.IAMRolePolicyTask || role.Policies[r.Name] == "" {
+		role, _ := c.roleOf(r)
+		if r.Type != kops.IAMRolePolicyTask || role.Policies[r.Name] == "" {
 			continue
 		}
+
 		for _, change := range (judge{c, p}).policyChanges(r) {
 			for _, s := range change.old {
-				if action := s.Action.Patterns[0]; isAllow(s) && !s.Action.Not && !change.after.mentions(action) {
+				action := s.Action.Patterns[0]
+				if isAllow(s) && !s.Action.Not && !change.after.mentions(action) {
 					all[r.Name] = slices.Sorted(slices.Values(lists.Union(all[r.Name], []string{action})))
 				}
 			}
 		}
 	}
+
 	return all
 }

@@ -22,12 +22,13 @@ type rule struct {
 
 // ruleOf returns a rule that an update would create.
 func ruleOf(r preview.Resource) rule {
-	value := func(field string) string { return strings.Join(valuesOf(r.Field(field).New), "") }
+	value := func(field string) string { return strings.Join(displayedItems(r.Field(field).New), "") }
 	_, id, _ := strings.Cut(r.Field("SecurityGroup").New, "id:")
 	ports := value("FromPort")
 	if last := value("ToPort"); last != ports {
 		ports += "-" + last
 	}
+
 	return rule{
 		group: value("SecurityGroup"), groupID: id, protocol: value("Protocol"), ports: ports, egress: value("Egress") == "true",
 		source: cmp.Or(value("CIDR"), value("IPv6CIDR"), value("PrefixList")), sourceGroup: value("SourceGroup"),
@@ -40,10 +41,17 @@ var surplusRule = regexp.MustCompile(`^(sg-\w+): port=(\S+) protocol=(\S+) ip=(\
 // surplusSources returns the CIDRs that reach the ports of a rule today, although the spec does not have them.
 func (j judge) surplusSources(r rule) (sources []string) {
 	for _, item := range j.preview.Prunable {
-		if m := surplusRule.FindStringSubmatch(item.Name); m != nil && m[1] == r.groupID && m[2] == r.ports && m[3] == r.protocol && m[4]+m[5] != "" {
-			sources = append(sources, m[4]+m[5])
+		m := surplusRule.FindStringSubmatch(item.Name)
+		if m == nil {
+			continue
+		}
+
+		group, ports, protocol, cidr := m[1], m[2], m[3], m[4]+m[5]
+		if group == r.groupID && ports == r.ports && protocol == r.protocol && cidr != "" {
+			sources = append(sources, cidr)
 		}
 	}
+
 	return sources
 }
 
@@ -52,18 +60,23 @@ func (j judge) newRule(r rule) (Effect, string) {
 	if r.protocol != "" {
 		traffic = strings.TrimSuffix(r.protocol+" port "+r.ports, " port ")
 	}
+
 	peer, today := cmp.Or(r.source, r.sourceGroup), j.surplusSources(r)
 	text := fmt.Sprintf("open security group %s to %s from %s", r.group, traffic, peer)
+	admitted := slices.Concat(today, j.sourcesOfOtherGroups(r))
+	isAdmitted := slices.ContainsFunc(admitted, func(cidr string) bool { return contains(cidr, r.source) })
+
 	switch {
 	case r.egress:
 		return Opens, fmt.Sprintf("let security group %s send %s to %s", r.group, traffic, peer)
 	case r.protocol == "icmp" && r.ports == "3-4", r.protocol == "icmpv6": // which kOps allows for the discovery of a path's MTU
 		return Harmless, fmt.Sprintf("let security group %s receive %s from %s", r.group, r.protocol, peer)
-	case slices.ContainsFunc(slices.Concat(today, j.sourcesOfOtherGroups(r)), func(cidr string) bool { return contains(cidr, r.source) }):
+	case isAdmitted:
 		return Harmless, text + ", which another rule admits already"
 	case len(today) > 0:
 		return Opens, text + ", where it admits " + describeItems(today) + " today"
 	}
+
 	return Opens, text
 }
 
@@ -79,7 +92,8 @@ type accessList struct{ path, key string }
 
 // accessListOf returns the list that a rule comes from.
 func accessListOf(r preview.Resource) (_ accessList, ok bool) {
-	switch rule := ruleOf(r); {
+	rule := ruleOf(r)
+	switch {
 	case r.Action != preview.Create, r.Type != ruleTask, rule.source == "", rule.egress:
 	case strings.HasPrefix(r.Name, "nodeport-"):
 		return accessList{"spec.nodePortAccess", "nodePortAccess"}, true
@@ -88,6 +102,7 @@ func accessListOf(r preview.Resource) (_ accessList, ok bool) {
 	case rule.ports == "443", rule.ports == "8443":
 		return accessList{"spec.api.access", "kubernetesApiAccess"}, true
 	}
+
 	return accessList{}, false
 }
 
@@ -97,18 +112,23 @@ func (j judge) todaysAccess(created preview.Resource) (_ Edit, ok bool) {
 	if !ok {
 		return Edit{}, false
 	}
+
 	var sources, closed []string
 	for _, item := range j.Spec.Cluster.At(list.key).Items() {
 		sources = append(sources, item.Text())
 	}
+
 	if !slices.Contains(sources, ruleOf(created).source) { // such as the rule for a bastion's subnet
 		return Edit{}, false
 	}
+
 	for _, r := range j.preview.Resources {
 		if from, _ := accessListOf(r); from == list {
-			closed, sources = append(closed, ruleOf(r).source), append(sources, j.surplusSources(ruleOf(r))...)
+			closed = append(closed, ruleOf(r).source)
+			sources = append(sources, j.surplusSources(ruleOf(r))...)
 		}
 	}
+
 	sources = slices.DeleteFunc(sources, func(source string) bool { return slices.Contains(closed, source) })
 	return setList("", list.path, slices.Compact(slices.Sorted(slices.Values(sources)))), true
 }

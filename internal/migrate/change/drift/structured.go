@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -16,7 +15,16 @@ import (
 func hasSameValue(t *preview.Text, normalize func(any) any) bool {
 	old, readings := t.Whole()
 	today := canonical(old, normalize)
-	return today != "" && len(readings) > 0 && !slices.ContainsFunc(readings, func(text string) bool { return canonical(text, normalize) != today })
+	if today == "" || len(readings) == 0 {
+		return false
+	}
+
+	for _, text := range readings {
+		if canonical(text, normalize) != today {
+			return false
+		}
+	}
+	return true
 }
 
 // canonical returns the documents of a text as JSON with sorted keys. It is empty unless each document is a mapping or a list.
@@ -24,14 +32,19 @@ func canonical(text string, normalize func(any) any) string {
 	if json.Valid([]byte(text)) { // YAML allows no tab where JSON does, and a JSON string has none
 		text = strings.ReplaceAll(text, "\t", " ")
 	}
+
 	var documents []any
-	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
+	decoder := yaml.NewDecoder(strings.NewReader(text))
+	for {
 		var document any
-		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
 			break
-		} else if err != nil {
+		}
+		if err != nil {
 			return ""
 		}
+
 		switch document.(type) {
 		case nil:
 		case map[string]any, []any:
@@ -43,6 +56,7 @@ func canonical(text string, normalize func(any) any) string {
 			return ""
 		}
 	}
+
 	data, err := json.Marshal(documents)
 	if err != nil || documents == nil {
 		return ""
@@ -61,6 +75,7 @@ func listsAsSets(value any) any {
 		if len(v) == 1 {
 			return listsAsSets(v[0])
 		}
+
 		set := map[string]bool{}
 		for _, element := range v {
 			data, _ := json.Marshal(listsAsSets(element)) // a policy is JSON
@@ -68,5 +83,6 @@ func listsAsSets(value any) any {
 		}
 		return set
 	}
+
 	return value
 }

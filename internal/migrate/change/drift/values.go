@@ -40,24 +40,32 @@ func valueEffect(f preview.Field) Effect {
 	old, oldErr := strconv.Atoi(f.Old)
 	now, nowErr := strconv.Atoi(f.New)
 	numeric := oldErr == nil && nowErr == nil
+	isAmount := numeric && slices.Contains(amounts, f.Name)
+	isSafeguard := slices.Contains(safeguards, f.Name)
+
 	switch {
-	case len(gained) == 0 && isDefault(f.Old), len(lost) == 0 && isDefault(f.New), restoresLifetime(f):
+	case len(gained) == 0 && isDefault(f.Old), len(lost) == 0 && isDefault(f.New), setsClearedLifetime(f):
 		return Neutral
 	case f.Name == "MixedOnDemandAllocationStrategy" && f.Old == "prioritized": // AWS's default: kOps 1.35 has never sent the spec's value
 		return Neutral
-	case len(gained) == 0, slices.Contains(safeguards, f.Name) && f.New == "false":
+	case len(gained) == 0, isSafeguard && f.New == "false":
 		return Removes
-	case slices.Contains(amounts, f.Name) && numeric && now < old:
+	case isAmount && now < old:
 		return Reduces
-	case slices.Contains(amounts, f.Name) && numeric, slices.Contains(safeguards, f.Name), slices.Contains(conveniences, f.Name) && f.New == "true",
-		slices.Contains(collections, f.Name) && len(lost) == 0:
+	case isAmount, isSafeguard:
 		return Harmless
-	case slices.Contains(grants, f.Name), f.Name == "HTTPTokens" && f.New == "optional", f.Name == "AssociatePublicIP" && f.New == "true",
-		f.Name == "HTTPPutResponseHopLimit" && numeric && now > old:
+	case slices.Contains(conveniences, f.Name) && f.New == "true":
+		return Harmless
+	case slices.Contains(collections, f.Name) && len(lost) == 0:
+		return Harmless
+	case slices.Contains(grants, f.Name), f.Name == "AssociatePublicIP" && f.New == "true":
+		return Opens
+	case f.Name == "HTTPTokens" && f.New == "optional", f.Name == "HTTPPutResponseHopLimit" && numeric && now > old:
 		return Opens
 	case f.Name == "InstanceType":
 		return machineTypeEffect(f.Old, f.New)
 	}
+
 	return Unclassified
 }
 
@@ -68,12 +76,15 @@ func isDefault(value string) bool { return value == "false" || value == "0" }
 func machineTypeEffect(old, now string) Effect {
 	oldFamily, oldSize, _ := strings.Cut(old, ".")
 	family, size, _ := strings.Cut(now, ".")
-	switch from, to := rankOfSize(oldSize), rankOfSize(size); {
+	from, to := rankOfSize(oldSize), rankOfSize(size)
+
+	switch {
 	case oldFamily != family, from < 0, to < 0:
 		return Unclassified
 	case to < from:
 		return Reduces
 	}
+
 	return Harmless
 }
 
@@ -113,23 +124,32 @@ func describeItems(items []string) string {
 	return humanize.Clip(redact.Text(text), maxValue)
 }
 
-// valuesOf returns the items of a value as the operator knows them.
-func valuesOf(value string) []string { return lists.Map(preview.Items(value), preview.Item.String) }
+// displayedItems returns the items of a value as the operator knows them.
+func displayedItems(value string) []string {
+	return lists.Map(preview.Items(value), preview.Item.String)
+}
 
 // describeCreation says that a resource is missing, and what kOps would create it with.
 func describeCreation(r preview.Resource) string {
-	settings := slices.DeleteFunc(slices.Clone(r.Fields), func(f preview.Field) bool { return f.Name == "Tags" || !isSet(f.New) })
+	var settings []string
+	for _, f := range r.Fields {
+		if f.Name != "Tags" && isSet(f.New) {
+			settings = append(settings, f.Name+" "+strings.Join(displayedItems(f.New), " "))
+		}
+	}
+
 	if len(settings) == 0 {
 		return "create it"
 	}
-	return "create it, with " + describeItems(lists.Map(settings, func(f preview.Field) string { return f.Name + " " + strings.Join(valuesOf(f.New), " ") }))
+	return "create it, with " + describeItems(settings)
 }
 
 func isSet(value string) bool { return len(preview.Items(value)) > 0 && !isDefault(value) }
 
 // describeTerminations says how many instances Auto Scaling would terminate to get below a new maximum; empty if none.
 func describeTerminations(g cloud.Group, maxSize preview.Field) string {
-	if limit, err := strconv.Atoi(maxSize.New); err == nil && limit < g.Desired {
+	limit, err := strconv.Atoi(maxSize.New)
+	if err == nil && limit < g.Desired {
 		return fmt.Sprintf(", which terminates %s without a drain", humanize.Count(g.Desired-limit, "instance"))
 	}
 	return ""

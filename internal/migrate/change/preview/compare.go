@@ -23,12 +23,16 @@ func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl 
 			if u.Roles == "" {
 				continue
 			}
+
 			r.Update = u.With(r.Update.Overrides)
 			limited, err := Run(ctx, kops, r)
 			would, fix := "", fmt.Sprintf("migrate in two stages, which need no such update: first %s, then --to none", hybrid)
-			switch refused, isRefused := errors.AsType[*RefusedError](err); {
+			refused, isRefused := errors.AsType[*RefusedError](err)
+
+			switch {
 			case isRefused && strings.Contains(refused.Reason, "detaching subnets"):
-				would, fix = "fail to move the NLB to other subnets", "list the NLB's subnets in spec.api.loadBalancer.subnets, apply that with your current kOps, and plan again"
+				would = "fail to move the NLB to other subnets"
+				fix = "list the NLB's subnets in spec.api.loadBalancer.subnets, apply that with your current kOps, and plan again"
 			case isRefused:
 				would = "fail (" + refused.Reason + ")"
 			case err != nil:
@@ -36,11 +40,13 @@ func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl 
 			default:
 				would = Describe(beyond(limited.Resources, unlimited))
 			}
+
 			if would != "" {
 				return fmt.Sprintf("with --instance-group-roles=%s, as in step %d, kOps would %s, unlike an update of all instance groups; %s", u.Roles, s.Number, would, fix), nil
 			}
 		}
 	}
+
 	return "", nil
 }
 
@@ -55,15 +61,22 @@ func beyond(resources, others []Resource) (rest []Resource) {
 	for _, r := range others {
 		fields[r.key()] = r.Fields
 	}
+
 	for _, r := range resources {
 		theirs, listed := fields[r.key()]
-		r.Fields = slices.DeleteFunc(slices.Clone(r.Fields), func(f Field) bool {
-			return f.Name == wellKnownServices || slices.ContainsFunc(theirs, f.Equal)
-		})
+		var own []Field
+		for _, f := range r.Fields {
+			if f.Name != wellKnownServices && !slices.ContainsFunc(theirs, f.Equal) {
+				own = append(own, f)
+			}
+		}
+
+		r.Fields = own
 		if !listed || len(r.Fields) > 0 {
 			rest = append(rest, r)
 		}
 	}
+
 	return rest
 }
 

@@ -25,14 +25,17 @@ func Edit(ctx context.Context, kops *kopsbin.Kops, st store.Store, cluster strin
 	if err != nil {
 		return nil, err
 	}
+
 	dir, err := copySpecs(ctx, Request{Store: st, Cluster: cluster}, kops.State)
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
+
 	if err := runEdit(ctx, kops, slices.Concat(args, []string{"--name", cluster, "--state", "file://" + dir})); err != nil {
 		return nil, err
 	}
+
 	var writes []store.Write
 	for _, object := range append(stored.Groups, stored.Spec) {
 		edited, err := os.ReadFile(filepath.Join(dir, filepath.FromSlash(object.Key)))
@@ -43,6 +46,7 @@ func Edit(ctx context.Context, kops *kopsbin.Kops, st store.Store, cluster strin
 			writes = append(writes, store.Write{Old: object, Data: edited})
 		}
 	}
+
 	return draft.New(st, writes...), nil
 }
 

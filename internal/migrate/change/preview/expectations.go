@@ -35,6 +35,7 @@ func (s Summary) Expectations() (lines []audit.Expectation) {
 			lines = append(lines, audit.Expectation{Topic: topic, Text: text})
 		}
 	}
+
 	versions := lists.Map(s.Versions, func(v Version) string { return v.Name + " " + v.From + " -> " + v.To })
 	add("For the migration", countChanges(s.Migration))
 	add("With kOps "+s.Kops, countChanges(s.Upgrade))
@@ -51,11 +52,19 @@ func countChanges(changes []Change) string {
 	var parts []string
 	others := len(changes)
 	for _, kind := range nouns {
-		n := len(slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return !slices.Contains(kind.types, c.Type) }))
-		if others -= n; n > 0 {
+		n := 0
+		for _, c := range changes {
+			if slices.Contains(kind.types, c.Type) {
+				n++
+			}
+		}
+
+		others -= n
+		if n > 0 {
 			parts = append(parts, humanize.Count(n, kind.noun))
 		}
 	}
+
 	if others > 0 {
 		parts = append(parts, humanize.Count(others, "other resource"))
 	}

@@ -33,17 +33,21 @@ func parseValues(name, text string) Field {
 	if old, ok := strings.CutSuffix(text, arrow+Unset); ok {
 		return Field{Name: name, Old: old, New: Unset}
 	}
+
 	var readings []Field
 	for at := 0; len(readings) < 2; at += len(arrow) {
 		next := strings.Index(text[at:], arrow)
 		if next < 0 {
 			break
 		}
+
 		at += next
-		if old, now := text[:at], text[at+len(arrow):]; brackets(old) == brackets(now) && isClosed(old) && isClosed(now) {
+		old, now := text[:at], text[at+len(arrow):]
+		if brackets(old) == brackets(now) && isClosed(old) && isClosed(now) {
 			readings = append(readings, Field{Name: name, Old: old, New: now})
 		}
 	}
+
 	if len(readings) != 1 {
 		return Field{Name: name, Old: text, Unreadable: true}
 	}
@@ -77,6 +81,7 @@ func (f Field) WithEntries(today map[string]string) Field {
 	if f.Unreadable {
 		text = f.Old
 	}
+
 	for key, value := range today {
 		entry := key + ": " + value
 		text = strings.ReplaceAll(text, entry, hide.Replace(entry))
@@ -126,6 +131,7 @@ func Items(value string) (items []Item) {
 	case isMap(value) && isClosed(value):
 		texts = splitEntries(value[1 : len(value)-1])
 	}
+
 	for _, text := range texts {
 		if m := reference.FindStringSubmatch(text); m != nil {
 			items = append(items, Item{Value: m[2], Name: m[1]})
@@ -133,18 +139,21 @@ func Items(value string) (items []Item) {
 			items = append(items, Item{Value: reveal.Replace(subnetMapping.ReplaceAllString(text, "$1 $2"))})
 		}
 	}
+
 	return items
 }
 
 // splitEntries splits a map at its commas. A part without a key belongs to the value before it.
 func splitEntries(text string) (entries []string) {
 	for part := range strings.SplitSeq(text, comma) {
-		if last := len(entries) - 1; last >= 0 && !strings.Contains(part, ": ") {
+		last := len(entries) - 1
+		if last >= 0 && !strings.Contains(part, ": ") {
 			entries[last] += comma + part
 		} else {
 			entries = append(entries, part)
 		}
 	}
+
 	return entries
 }
 
@@ -207,6 +216,7 @@ func (f Field) format(items []Item) string {
 			texts[n] = "name:" + i.Name + " id:" + i.Value
 		}
 	}
+
 	if f.IsMap() {
 		return "{" + strings.Join(texts, comma) + "}"
 	}

@@ -20,23 +20,28 @@ func readFiles(ctx context.Context, st store.Store, cluster string, resources []
 			texts[r.Name] = text
 		}
 	}
+
 	if st == nil || len(texts) == 0 {
 		return nil
 	}
+
 	keys, err := keysByTask(ctx, st, cluster)
 	if err != nil {
 		return err
 	}
+
 	for task, text := range texts {
 		if keys[task] == "" {
 			continue
 		}
+
 		object, err := st.Get(ctx, keys[task])
 		if err != nil && !errors.Is(err, store.ErrNotFound) {
 			return fmt.Errorf("read %s: %w", store.Where(st, keys[task]), err)
 		}
 		text.Today = string(object.Data)
 	}
+
 	return nil
 }
 
@@ -48,19 +53,23 @@ func keysByTask(ctx context.Context, st store.Store, cluster string) (map[string
 	if err != nil && !errors.Is(err, store.ErrNotFound) {
 		return nil, fmt.Errorf("read %s: %w", store.Where(st, paths.BootstrapChannel()), err)
 	}
+
 	entries, _ := addons.Parse(channel.Data) // the audit reports a damaged channel
 	for _, a := range entries {
 		keys[taskOfAddon(cluster, a)] = path.Join(paths.Addons(), a.Manifest)
 	}
+
 	for _, folder := range []string{"igconfig", "manifests"} {
 		found, err := st.List(ctx, cluster+"/"+folder)
 		if err != nil {
 			return nil, fmt.Errorf("list %s: %w", store.Where(st, cluster+"/"+folder), err)
 		}
+
 		for _, key := range found {
 			keys[taskOfFile(cluster, key)] = key
 		}
 	}
+
 	return keys, nil
 }
 

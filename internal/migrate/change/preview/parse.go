@@ -41,6 +41,11 @@ func (r Resource) Field(name string) Field {
 	return f
 }
 
+// HasUnreadableField reports whether Muster does not understand a part of what kOps has printed of the resource.
+func (r Resource) HasUnreadableField() bool {
+	return slices.ContainsFunc(r.Fields, func(f Field) bool { return f.Unreadable })
+}
+
 // Result is a preview.
 type Result struct {
 	// Resources are those that the update would change.
@@ -84,6 +89,7 @@ func Parse(output string) (result Result, _ error) {
 	if ends == nil {
 		return result, errors.New("kops succeeded, but its output is not a preview")
 	}
+
 	var p parser
 	for line := range strings.Lines(output[:ends[len(ends)-1][0]]) {
 		if !logLine.MatchString(line) {
@@ -92,8 +98,10 @@ func Parse(output string) (result Result, _ error) {
 			result.Uncreated++
 		}
 	}
+
 	for _, e := range p.entries {
-		switch r := e.resource(); r.Action {
+		r := e.resource()
+		switch r.Action {
 		case prune:
 			result.Prunable = append(result.Prunable, r)
 		case withhold:
@@ -103,6 +111,7 @@ func Parse(output string) (result Result, _ error) {
 			result.Resources = append(result.Resources, r)
 		}
 	}
+
 	return result, nil
 }
 
@@ -124,23 +133,33 @@ func (p *parser) read(line string) {
 	if p.section == Delete || p.section == prune {
 		heading = deletionLine.FindStringSubmatch(line)
 	}
-	switch next, isSection := sections[line]; {
+
+	next, isSection := sections[line]
+	continuesValue := p.section == Create && !strings.HasSuffix(line, ":") // a new resource's value may have several lines
+
+	switch {
 	case isSection:
 		p.section, p.inEntry = next, false
 	case heading != nil:
 		if p.section == "" {
 			p.section = Unknown
 		}
-		p.entries, p.inEntry = append(p.entries, entry{Resource: Resource{Action: p.section, Type: heading[1], Name: strings.TrimSpace(heading[2])}}), true
+		p.beginEntry(heading[1], strings.TrimSpace(heading[2]))
 	case line == "" && p.section == withhold:
 		p.section = ""
 	case line == "", p.section == "":
-	case p.inEntry && (strings.HasPrefix(line, " ") || p.section == Create && !strings.HasSuffix(line, ":")): // a new resource's value may have several lines
+	case p.inEntry && (strings.HasPrefix(line, " ") || continuesValue):
 		last := &p.entries[len(p.entries)-1]
 		last.lines = append(last.lines, line)
 	default:
-		p.entries, p.section, p.inEntry = append(p.entries, entry{Resource: Resource{Action: Unknown, Type: "Unknown", Name: "lines"}}), Unknown, true
+		p.section = Unknown
+		p.beginEntry("Unknown", "lines")
 	}
+}
+
+func (p *parser) beginEntry(task, name string) {
+	p.entries = append(p.entries, entry{Resource: Resource{Action: p.section, Type: task, Name: name}})
+	p.inEntry = true
 }
 
 // resource returns the entry with its fields. A field's first line has its name, and the others have spaces in its place.
@@ -150,7 +169,10 @@ func (e entry) resource() Resource {
 	for _, line := range e.lines {
 		rest, isField := strings.CutPrefix(line, fieldIndent)
 		name, value, hasValue := strings.Cut(rest, "\t")
-		switch name, last := strings.TrimSpace(name), len(values)-1; {
+		name = strings.TrimSpace(name)
+		last := len(values) - 1
+
+		switch {
 		case isField && name != "" && hasValue:
 			names, values = append(names, name), append(values, []string{value})
 		case isField && name != "":
@@ -159,10 +181,11 @@ func (e entry) resource() Resource {
 			values[last] = append(values[last], value)
 		case e.Action == Create && last >= 0:
 			values[last] = append(values[last], line)
-		case !slices.ContainsFunc(e.Fields, func(f Field) bool { return f.Unreadable }):
+		case !e.HasUnreadableField():
 			e.Fields = append(e.Fields, Field{Unreadable: true})
 		}
 	}
+
 	for i, name := range names {
 		switch {
 		case e.Action == Create:
@@ -173,6 +196,7 @@ func (e entry) resource() Resource {
 			e.Fields = append(e.Fields, parseValues(name, strings.TrimPrefix(strings.Join(values[i], "\n"), " ")))
 		}
 	}
+
 	if len(e.Fields) == 0 && e.Action == Modify {
 		e.Fields = []Field{{Unreadable: true}}
 	}

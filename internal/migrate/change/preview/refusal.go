@@ -1,7 +1,6 @@
 package preview
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -10,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 
@@ -67,6 +65,8 @@ var (
 // error otherwise.
 func classifyFailure(output string, exit error) error {
 	reason := failureReason(output)
+	isCallOutsideValidation := strings.Contains(reason, "operation error ") && !strings.Contains(reason, ": Invalid value: ") // to AWS
+
 	switch {
 	case reason == "":
 		return fmt.Errorf("kops failed: %w", exit)
@@ -76,10 +76,10 @@ func classifyFailure(output string, exit error) error {
 		if !taskRefusal.MatchString(reason) {
 			return errors.New(reason)
 		}
-	case strings.Contains(reason, "error running tasks"), strings.Contains(reason, "error finding deletions"),
-		strings.Contains(reason, "operation error ") && !strings.Contains(reason, ": Invalid value: "): // a call to AWS, outside validation
+	case strings.Contains(reason, "error running tasks"), strings.Contains(reason, "error finding deletions"), isCallOutsideValidation:
 		return errors.New(reason)
 	}
+
 	return &RefusedError{Reason: reason, Failures: refusedTasks(output)}
 }
 
@@ -122,17 +122,39 @@ func redactReason(reason string) string {
 }
 
 func unredactedFailureReason(kopsOutput string) string {
-	var fatal, task string
-	if m := fatalLine.FindStringSubmatch(kopsOutput); m != nil {
-		fatal = m[1]
+	if crash := panicLine.FindString(kopsOutput); crash != "" {
+		return crash
 	}
-	if all := taskError.FindAllStringSubmatch(kopsOutput, -1); all != nil {
-		last := all[len(all)-1]
-		task = last[1] + ": " + last[2]
-		names := slices.Compact(slices.Sorted(slices.Values(lists.Map(all, func(m []string) string { return m[1] }))))
-		if others := slices.DeleteFunc(names, func(name string) bool { return name == last[1] }); len(others) > 0 {
-			task += " (kOps also failed at " + strings.Join(others, ", ") + ")"
+	if task := lastTaskError(kopsOutput); task != "" {
+		return task
+	}
+	if fatal := fatalLine.FindStringSubmatch(kopsOutput); fatal != nil {
+		return fatal[1]
+	}
+	return ""
+}
+
+// lastTaskError returns the error of the last task that has failed, with the names of the others; empty if none has.
+func lastTaskError(kopsOutput string) string {
+	all := taskError.FindAllStringSubmatch(kopsOutput, -1)
+	if all == nil {
+		return ""
+	}
+
+	last := all[len(all)-1]
+	task, reason := last[1], last[2]
+
+	var others []string
+	for _, match := range all {
+		if match[1] != task && !slices.Contains(others, match[1]) {
+			others = append(others, match[1])
 		}
 	}
-	return cmp.Or(panicLine.FindString(kopsOutput), task, fatal)
+
+	slices.Sort(others)
+
+	if len(others) == 0 {
+		return task + ": " + reason
+	}
+	return task + ": " + reason + " (kOps also failed at " + strings.Join(others, ", ") + ")"
 }

@@ -39,8 +39,10 @@ func (e Edits) isEmpty() bool {
 func EditsOf(pl plan.Plan, c *cluster.Cluster) []specchange.Object {
 	pl.Steps = slices.DeleteFunc(slices.Clone(pl.Steps), func(s plan.Planned) bool { return s.ID.DeletesForGood() })
 	changes, _ := specchange.Of(pl, specchange.Current{Spec: c}) // only reading a manifest can fail
+
 	// Only the operator knows the settings of a load balancer on OpenStack, and kOps refuses None without one.
-	if c.Cloud == cluster.OpenStack && slices.ContainsFunc(pl.Steps, func(s plan.Planned) bool { return s.ID.CreatesLoadBalancer() }) {
+	createsBalancer := slices.ContainsFunc(plan.IDs(pl.Steps), plan.StepID.CreatesLoadBalancer)
+	if c.Cloud == cluster.OpenStack && createsBalancer {
 		return slices.DeleteFunc(changes.Objects, func(o specchange.Object) bool { return o.Group == "" })
 	}
 	return changes.Objects
@@ -48,7 +50,8 @@ func EditsOf(pl plan.Plan, c *cluster.Cluster) []specchange.Object {
 
 // copySpecs returns a temporary directory with the edited specs of a request, which the caller removes. state is the URL of the state store.
 func copySpecs(ctx context.Context, r Request, state string) (dir string, err error) {
-	if dir, err = os.MkdirTemp("", "muster-preview-"); err == nil {
+	dir, err = os.MkdirTemp("", "muster-preview-")
+	if err == nil {
 		err = writeRegistry(ctx, dir, r, state)
 	}
 	if err != nil {
@@ -65,19 +68,25 @@ func writeRegistry(ctx context.Context, dir string, r Request, state string) err
 	if err != nil {
 		return err
 	}
+
 	files := map[string][]byte{}
-	if files[stored.Spec.Key], err = r.Edits.applyTo(stored.Spec.Data, strings.TrimRight(state, "/")+"/"+r.Cluster); err != nil {
+	files[stored.Spec.Key], err = r.Edits.applyTo(stored.Spec.Data, strings.TrimRight(state, "/")+"/"+r.Cluster)
+	if err != nil {
 		return err
 	}
+
 	for _, g := range stored.Groups {
-		if files[g.Key], err = r.Edits.applyToGroup(path.Base(g.Key), g.Data); err != nil {
+		files[g.Key], err = r.Edits.applyToGroup(path.Base(g.Key), g.Data)
+		if err != nil {
 			return fmt.Errorf("instance group %s: %w", path.Base(g.Key), err)
 		}
 	}
+
 	addons, err := r.Store.List(ctx, r.Cluster+"/clusteraddons")
 	if err != nil {
 		return err
 	}
+
 	for _, key := range addons {
 		object, err := r.Store.Get(ctx, key)
 		if err != nil {
@@ -85,6 +94,7 @@ func writeRegistry(ctx context.Context, dir string, r Request, state string) err
 		}
 		files[key] = object.Data
 	}
+
 	return writeFiles(dir, files)
 }
 
@@ -97,21 +107,29 @@ func (e Edits) applyTo(config []byte, configBase string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if parsed.Cluster.At("configBase").Text() == "" {
-		if config, err = spec.Edit(config, spec.Set(spec.Path{{Key: "spec"}, {Key: "configBase"}}, configBase)); err != nil {
+		config, err = spec.Edit(config, spec.Set(spec.Path{{Key: "spec"}, {Key: "configBase"}}, configBase))
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	return e.applyObjects("", config)
 }
 
 // applyToGroup returns the edited manifest of an instance group.
 func (e Edits) applyToGroup(name string, manifest []byte) ([]byte, error) {
 	manifest, err := e.applyObjects(name, manifest)
-	if ami := e.Images[name]; ami != "" && err == nil {
-		return imagepin.Pin(manifest, ami)
+	if err != nil {
+		return nil, err
 	}
-	return manifest, err
+
+	ami := e.Images[name]
+	if ami == "" {
+		return manifest, nil
+	}
+	return imagepin.Pin(manifest, ami)
 }
 
 // applyObjects applies the changes to an instance group, or for "" to the cluster.
@@ -130,6 +148,7 @@ func writeFiles(dir string, files map[string][]byte) error {
 		return err
 	}
 	defer root.Close()
+
 	for key, data := range files {
 		name := filepath.FromSlash(key)
 		if err := root.MkdirAll(filepath.Dir(name), 0o700); err != nil {
@@ -139,5 +158,6 @@ func writeFiles(dir string, files map[string][]byte) error {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -1,5 +1,5 @@
 // Package preview has a kops binary validate a cluster's spec, with `kops update cluster` without --yes, and sorts the
-// changes that it lists by their cause.
+// changes that it lists by their cause. It also runs `kops edit` on a copy of the spec, for the trial of a fix.
 //
 // It changes nothing in the state store, the cloud or the kubeconfig. kOps's output has the contents of files, which
 // may be secret, so a [Summary] contains only the names of resources and fields, and versions.
@@ -51,6 +51,7 @@ type Request struct {
 func Run(ctx context.Context, kops *kopsbin.Kops, r Request) (result Result, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	// Muster checks the version skew itself, and without that check kOps reads no kubeconfig.
 	args := []string{"update", "cluster", "--name", r.Cluster, "--create-kube-config=false", "--ignore-kubelet-version-skew"}
 	args = append(args, r.Update.Flags()...)
@@ -62,16 +63,21 @@ func Run(ctx context.Context, kops *kopsbin.Kops, r Request) (result Result, _ e
 		defer os.RemoveAll(dir)
 		args = append(args, "--state", "file://"+dir)
 	}
+
 	if r.MayLackDigest == nil {
 		r.MayLackDigest = kopsbin.AnyImage
 	}
+
 	output, undigested, err := runKops(ctx, kops, args, r.MayLackDigest)
 	if err != nil {
 		return result, err
 	}
-	if result, err = Parse(output); err != nil {
+
+	result, err = Parse(output)
+	if err != nil {
 		return result, err
 	}
+
 	result.Undigested = undigested
 	return result, readFiles(ctx, r.Store, r.Cluster, result.Resources)
 }
@@ -80,14 +86,18 @@ func Run(ctx context.Context, kops *kopsbin.Kops, r Request) (result Result, _ e
 func runKops(ctx context.Context, kops *kopsbin.Kops, args []string, mayLackDigest func(string) bool) (output string, undigested []string, _ error) {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
+
 	out := new(recorder)
 	recorded := *kops
 	recorded.Start = func(ctx context.Context, args []string, w io.Writer) error {
 		out = &recorder{stalled: stop}
 		return kops.Start(ctx, args, io.MultiWriter(w, out))
 	}
+
 	undigested, err := recorded.RunUpdate(running, args, mayLackDigest, func(string) {})
-	switch failed, ran := errors.AsType[*kopsbin.RunError](err); {
+
+	failed, ran := errors.AsType[*kopsbin.RunError](err)
+	switch {
 	case err == nil && out.truncated:
 		err = fmt.Errorf("kops printed more than %d MiB", maxOutput>>20)
 	case err == nil:
@@ -98,6 +108,7 @@ func runKops(ctx context.Context, kops *kopsbin.Kops, args []string, mayLackDige
 	case ran:
 		err = kopsbin.Classify(classifyFailure(out.text.String(), failed.Err))
 	}
+
 	return out.text.String(), undigested, err
 }
 

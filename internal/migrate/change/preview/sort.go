@@ -52,13 +52,18 @@ func Sort(resources []Resource, c Causes) Summary {
 	for _, r := range c.Baseline {
 		baseline[r.key()] = r
 	}
+
 	for _, r := range resources {
 		earlier, inBaseline := baseline[r.key()]
 		ofSpec, others := r.splitFields(earlier)
-		if isUserDefined(r) || r.Action != Modify && (inBaseline || c.isCausedByEdit(r)) || len(ofSpec) > 0 && len(others) == 0 {
+
+		comesOrGoesAnyway := r.Action != Modify && (inBaseline || c.isCausedByEdit(r))
+		onlyFollowsSpec := len(ofSpec) > 0 && len(others) == 0
+		if isUserDefined(r) || comesOrGoesAnyway || onlyFollowsSpec {
 			s.Unapplied = append(s.Unapplied, r.toRedactedChange(r.changedFieldNames()))
 			continue
 		}
+
 		migration, upgrade := c.attribute(r)
 		if migration {
 			s.Migration = append(s.Migration, r.toRedactedChange(others))
@@ -66,12 +71,16 @@ func Sort(resources []Resource, c Causes) Summary {
 		if upgrade {
 			s.Upgrade = append(s.Upgrade, r.toRedactedChange(others))
 		}
-		if c.showsEdit(r) || slices.ContainsFunc(earlier.Fields, func(f Field) bool { return f.Text != nil }) || !migration && !upgrade {
+
+		baselineChangesText := slices.ContainsFunc(earlier.Fields, func(f Field) bool { return f.Text != nil })
+		hasNoOtherCause := !migration && !upgrade
+		if c.showsEdit(r) || baselineChangesText || hasNoOtherCause {
 			s.Unapplied = append(s.Unapplied, r.toRedactedChange(r.changedFieldNames()))
 		} else if len(ofSpec) > 0 {
 			s.Unapplied = append(s.Unapplied, r.toRedactedChange(ofSpec))
 		}
 	}
+
 	return s
 }
 
@@ -92,6 +101,7 @@ func (r Resource) changedFieldNames() (names []string) {
 	if r.Action != Modify {
 		return nil
 	}
+
 	for _, f := range r.Fields {
 		if f.Name != "" {
 			names = append(names, f.Name)
@@ -114,19 +124,24 @@ var specFields = map[string][]string{
 // what the last kOps would change of it.
 func (r Resource) splitFields(baseline Resource) (ofSpec, others []string) {
 	for _, name := range r.changedFieldNames() {
-		if f := baseline.Field(name); slices.Contains(specFields[r.Type], name) || f.Name != "" && f.Text == nil {
+		earlier := baseline.Field(name)
+		baselineChangesValue := earlier.Name != "" && earlier.Text == nil
+		if slices.Contains(specFields[r.Type], name) || baselineChangesValue {
 			ofSpec = append(ofSpec, name)
 		} else {
 			others = append(others, name)
 		}
 	}
+
 	return ofSpec, others
 }
 
 // isUserDefined reports whether a resource exists only because the spec asks for it.
 func isUserDefined(r Resource) bool {
-	return r.Type == "IAMRolePolicy" && strings.HasPrefix(r.Name, "additional.") ||
-		r.Action == Create && slices.Contains([]string{"AutoscalingGroup", "LaunchTemplate", "Subnet", "SSHKey"}, r.Type)
+	if r.Type == "IAMRolePolicy" {
+		return strings.HasPrefix(r.Name, "additional.")
+	}
+	return r.Action == Create && slices.Contains([]string{"AutoscalingGroup", "LaunchTemplate", "Subnet", "SSHKey"}, r.Type)
 }
 
 // editedRules are the fields that security group rules come from, with a part of the names of those rules.
@@ -134,35 +149,61 @@ var editedRules = map[string]string{"spec.sshAccess": "22", "spec.kubernetesApiA
 
 // isCausedByEdit reports whether a known edit creates or deletes a resource.
 func (c Causes) isCausedByEdit(r Resource) bool {
-	return slices.ContainsFunc(c.Edits, func(e unapplied.Change) bool {
-		if part, ok := editedRules[e.Field]; ok && r.Type == "SecurityGroupRule" {
-			return strings.Contains(r.Name, part)
+	for _, e := range c.Edits {
+		part, makesRules := editedRules[e.Field]
+		if makesRules && r.Type == "SecurityGroupRule" && strings.Contains(r.Name, part) {
+			return true
 		}
-		return e.Field == "" && (r.Name == "nodeupconfig-"+e.Group || strings.HasPrefix(r.Name, e.Group+"."))
-	})
+
+		isOfWholeGroup := e.Field == ""
+		belongsToGroup := r.Name == "nodeupconfig-"+e.Group || strings.HasPrefix(r.Name, e.Group+".")
+		if isOfWholeGroup && belongsToGroup {
+			return true
+		}
+	}
+
+	return false
 }
 
 var itemName = regexp.MustCompile(`\[[^]]*\]`)
 
 // showsEdit reports whether the diff of a file that kOps renders from the spec has the key of a known edit.
 func (c Causes) showsEdit(r Resource) bool {
-	return r.Type == "ManagedFile" && slices.ContainsFunc(c.Edits, func(e unapplied.Change) bool {
-		if r.Name == "cluster-completed.spec" {
-			return e.Group == ""
+	if r.Type != "ManagedFile" {
+		return false
+	}
+
+	for _, e := range c.Edits {
+		if r.Name == "cluster-completed.spec" && e.Group == "" {
+			return true
 		}
+
 		field := itemName.ReplaceAllString(e.Field, "")
 		key := field[strings.LastIndex(field, ".")+1:]
-		return key != "" && strings.HasPrefix(r.Name, "nodeupconfig-"+e.Group) && r.anyChangedDiffLineMatches(func(line string) bool {
-			name, _, _ := strings.Cut(strings.TrimLeft(line, " -"), ":")
-			return strings.EqualFold(name, key)
-		})
+		if key != "" && strings.HasPrefix(r.Name, "nodeupconfig-"+e.Group) && r.changesKey(key) {
+			return true
+		}
+	}
+
+	return false
+}
+
+// changesKey reports whether a line of YAML with a key changes, in any case and at any depth.
+func (r Resource) changesKey(key string) bool {
+	return r.anyChangedDiffLineMatches(func(line string) bool {
+		name, _, _ := strings.Cut(strings.TrimLeft(line, " -"), ":")
+		return strings.EqualFold(name, key)
 	})
 }
 
 func (r Resource) anyChangedDiffLineMatches(match func(string) bool) bool {
-	return slices.ContainsFunc(r.Fields, func(f Field) bool {
-		return slices.ContainsFunc(slices.Concat(f.Text.Lines()), match)
-	})
+	for _, f := range r.Fields {
+		lost, gained := f.Text.Lines()
+		if slices.ContainsFunc(lost, match) || slices.ContainsFunc(gained, match) {
+			return true
+		}
+	}
+	return false
 }
 
 // AffectsControlPlaneAccess reports whether a resource decides how nodes reach the control plane.
@@ -179,6 +220,7 @@ func (r Resource) AffectsControlPlaneAccess() bool {
 	case "AddonManifest":
 		return strings.Contains(r.Name, "-addons-dns-controller.")
 	}
+
 	return r.anyChangedDiffLineMatches(func(line string) bool {
 		return strings.HasPrefix(line, "APIServerIPs:") || strings.HasPrefix(line, "usesLegacyGossip:") || strings.HasPrefix(line, "usesNoneDNS:")
 	})

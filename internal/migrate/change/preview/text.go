@@ -24,9 +24,19 @@ const omission = "..."
 
 // isDiff tells a diff from a value that has line breaks, which begins with one space.
 func isDiff(lines []string) bool {
-	return len(lines) > 0 && !slices.ContainsFunc(lines, func(line string) bool {
-		return !slices.Contains([]string{"", "+ ", "- ", "  "}, line[:min(2, len(line))]) && line != omission
-	}) && !(len(lines) == 1 && strings.HasPrefix(lines[0], " "))
+	isValue := len(lines) == 1 && strings.HasPrefix(lines[0], " ")
+	if len(lines) == 0 || isValue {
+		return false
+	}
+
+	for _, line := range lines {
+		marker := line[:min(2, len(line))]
+		if line != omission && !slices.Contains([]string{"", "+ ", "- ", "  "}, marker) {
+			return false
+		}
+	}
+
+	return true
 }
 
 func parseDiff(lines []string) *Text {
@@ -36,12 +46,14 @@ func parseDiff(lines []string) *Text {
 			t.Passages = append(t.Passages, Passage{})
 			continue
 		}
+
 		if len(line) < 2 || strings.TrimSpace(line[2:]) == "" {
 			continue
 		}
 		if len(t.Passages) == 0 || t.Passages[len(t.Passages)-1].isOmission() {
 			t.Passages = append(t.Passages, Passage{})
 		}
+
 		p := &t.Passages[len(t.Passages)-1]
 		if line[0] != '+' {
 			p.Old = append(p.Old, line[2:])
@@ -50,6 +62,7 @@ func parseDiff(lines []string) *Text {
 			p.New = append(p.New, line[2:])
 		}
 	}
+
 	return t
 }
 
@@ -57,12 +70,14 @@ func parseDiff(lines []string) *Text {
 func (t *Text) Map(rewrite func(line string) string) *Text {
 	each := func(lines []string) (rewritten []string) {
 		for _, line := range lines {
-			if line = rewrite(line); line != "" {
+			line = rewrite(line)
+			if line != "" {
 				rewritten = append(rewritten, line)
 			}
 		}
 		return rewritten
 	}
+
 	mapped := &Text{Today: strings.Join(each(linesOf(t.Today)), "\n")}
 	for _, p := range t.Passages {
 		mapped.Passages = append(mapped.Passages, Passage{each(p.Old), each(p.New)})
@@ -81,15 +96,18 @@ func (t *Text) Lines() (lost, gained []string) {
 	if t == nil {
 		return nil, nil
 	}
+
 	net := map[string]int{}
 	for _, p := range t.Passages {
 		for _, line := range p.New {
 			net[line]++
 		}
+
 		for _, line := range p.Old {
 			net[line]--
 		}
 	}
+
 	for _, line := range slices.Sorted(maps.Keys(net)) {
 		if net[line] < 0 {
 			lost = append(lost, line)
@@ -97,6 +115,7 @@ func (t *Text) Lines() (lost, gained []string) {
 			gained = append(gained, line)
 		}
 	}
+
 	return lost, gained
 }
 
@@ -107,9 +126,11 @@ const maxReadings = 32
 // more than one place, and none if the whole text is unknown.
 func (t *Text) Whole() (old string, readings []string) {
 	passages := slices.DeleteFunc(slices.Clone(t.Passages), Passage.isOmission)
-	if len(passages) == 1 && len(t.Passages) == 1 && (t.Today == "" || len(passages[0].Old) == len(linesOf(t.Today))) {
+	omitsNothing := len(passages) == 1 && len(t.Passages) == 1
+	if omitsNothing && (t.Today == "" || len(passages[0].Old) == len(linesOf(t.Today))) {
 		return strings.Join(passages[0].Old, "\n"), []string{strings.Join(passages[0].New, "\n")}
 	}
+
 	today, attempts := linesOf(t.Today), 0
 	var fit func(done, rest []string, passages []Passage)
 	fit = func(done, rest []string, passages []Passage) {
@@ -117,6 +138,7 @@ func (t *Text) Whole() (old string, readings []string) {
 			readings = append(readings, strings.Join(slices.Concat(done, rest), "\n"))
 			return
 		}
+
 		p := passages[0]
 		for at := 0; at+len(p.Old) <= len(rest) && attempts <= maxReadings*len(t.Passages); at++ {
 			if slices.Equal(rest[at:at+len(p.Old)], p.Old) {
@@ -125,6 +147,7 @@ func (t *Text) Whole() (old string, readings []string) {
 			}
 		}
 	}
+
 	if len(today) > 0 {
 		fit(nil, today, passages)
 	}
@@ -139,6 +162,7 @@ func (t *Text) After() (_ string, ok bool) {
 	if t == nil {
 		return "", false
 	}
+
 	var done []string
 	rest := linesOf(t.Today)
 	for _, p := range t.Passages {
@@ -146,11 +170,15 @@ func (t *Text) After() (_ string, ok bool) {
 		for at+len(p.Old) <= len(rest) && !slices.Equal(rest[at:at+len(p.Old)], p.Old) {
 			at++
 		}
+
 		if at+len(p.Old) > len(rest) {
 			return "", false
 		}
-		done, rest = append(append(done, rest[:at]...), p.New...), rest[at+len(p.Old):]
+		done = append(done, rest[:at]...)
+		done = append(done, p.New...)
+		rest = rest[at+len(p.Old):]
 	}
+
 	return strings.Join(append(done, rest...), "\n") + "\n", true
 }
 

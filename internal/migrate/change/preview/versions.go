@@ -25,14 +25,17 @@ func versionsIn(resources []Resource) []Version {
 	all := []Version{}
 	for _, pattern := range versionPatterns {
 		for _, r := range resources {
-			if r.Name == "cluster-completed.spec" || r.Type != "AddonManifest" && r.Type != "ManagedFile" {
+			isFile := r.Type == "AddonManifest" || r.Type == "ManagedFile"
+			if !isFile || r.Name == "cluster-completed.spec" {
 				continue
 			}
+
 			for _, f := range r.Fields {
 				all = appendVersionChangesInDiff(all, pattern, f)
 			}
 		}
 	}
+
 	return all
 }
 
@@ -44,14 +47,19 @@ func appendVersionChangesInDiff(all []Version, pattern *regexp.Regexp, f Field) 
 			before[m[1]] = m[2]
 		}
 	}
+
 	for _, line := range gained {
 		m := pattern.FindStringSubmatch(line)
 		if m == nil || before[m[1]] == "" || before[m[1]] == m[2] {
 			continue
 		}
-		if name := strings.TrimSuffix(m[1], "-slim"); !slices.ContainsFunc(all, func(v Version) bool { return v.Name == name }) {
+
+		name := strings.TrimSuffix(m[1], "-slim")
+		isListed := slices.ContainsFunc(all, func(v Version) bool { return v.Name == name })
+		if !isListed {
 			all = append(all, Version{Name: name, From: before[m[1]], To: m[2]})
 		}
 	}
+
 	return all
 }

@@ -67,22 +67,36 @@ var errTooMany = errors.New("was not tried, because too many others have failed"
 func Find(ctx context.Context, blockers []*Blocker, trial Trial) error {
 	s := search{blockers: blockers, trial: trial}
 	for ctx.Err() == nil {
-		var next []Fix
-		for _, b := range blockers {
-			if fix, ok := b.candidate(); ok && !slices.ContainsFunc(next, fix.Is) {
-				next = append(next, fix)
-			}
-		}
+		next := nextFixes(blockers)
 		if len(next) == 0 {
 			break
 		}
-		// Edits come before any override, which would hide whether the edit of another resource of its type works.
-		if edits := slices.DeleteFunc(slices.Clone(next), func(f Fix) bool { return f.Edit == nil }); len(edits) > 0 {
-			next = edits
-		}
 		s.add(ctx, next)
 	}
+
 	return ctx.Err()
+}
+
+// nextFixes returns the candidates that are to be tried together. Edits come before any override, which would hide whether the edit of
+// another resource of its type works.
+func nextFixes(blockers []*Blocker) []Fix {
+	var all, edits []Fix
+	for _, b := range blockers {
+		fix, ok := b.candidate()
+		if !ok || slices.ContainsFunc(all, fix.Is) {
+			continue
+		}
+
+		all = append(all, fix)
+		if fix.Edit != nil {
+			edits = append(edits, fix)
+		}
+	}
+
+	if len(edits) > 0 {
+		return edits
+	}
+	return all
 }
 
 // candidate returns the fix that is to be tried next.
@@ -101,11 +115,24 @@ type search struct {
 }
 
 // waitingFor returns the blockers whose next candidate is among some fixes.
-func (s *search) waitingFor(fixes []Fix) []*Blocker {
-	return slices.DeleteFunc(slices.Clone(s.blockers), func(b *Blocker) bool {
+func (s *search) waitingFor(fixes []Fix) (waiting []*Blocker) {
+	for _, b := range s.blockers {
 		fix, ok := b.candidate()
-		return !ok || !slices.ContainsFunc(fixes, fix.Is)
-	})
+		if ok && slices.ContainsFunc(fixes, fix.Is) {
+			waiting = append(waiting, b)
+		}
+	}
+	return waiting
+}
+
+// isUnfixed reports whether a change is, with the same values, that of a blocker which has no fix yet.
+func (s *search) isUnfixed(c drift.Change) bool {
+	for _, b := range s.blockers {
+		if b.Fix == nil && b.HasSameSubject(c) && slices.Equal(b.Values(), c.Values()) {
+			return true
+		}
+	}
+	return false
 }
 
 // add tries some fixes beside those that have passed, and gives each of their blockers a fix or a failure.
@@ -152,6 +179,7 @@ func split(fixes []Fix, failure error) (first, second []Fix) {
 			first = append(first, f)
 		}
 	}
+
 	if len(first) == 0 || len(second) == 0 {
 		return fixes[:len(fixes)/2], fixes[len(fixes)/2:]
 	}
@@ -160,25 +188,29 @@ func split(fixes []Fix, failure error) (first, second []Fix) {
 
 // try returns those of the waiting blockers that some fixes do not end. The error is any other harm that they do.
 func (s *search) try(ctx context.Context, fixes []Fix, waiting []*Blocker) (remaining []*Blocker, _ error) {
-	if s.trials++; s.trials > maxTrials {
+	s.trials++
+	if s.trials > maxTrials {
 		return nil, errTooMany
 	}
+
 	for changes, err := range s.trial(ctx, slices.Concat(s.passed, fixes)) {
 		if err != nil {
 			return nil, errors.New("fails (" + humanize.Line(err.Error()) + ")")
 		}
+
 		for _, c := range changes {
-			if b, isWaiting := lists.Find(waiting, func(b *Blocker) bool { return b.HasSameSubject(c) }); isWaiting {
+			b, isWaiting := lists.Find(waiting, func(b *Blocker) bool { return b.HasSameSubject(c) })
+			if isWaiting {
 				remaining = append(remaining, b)
-			} else if !slices.ContainsFunc(s.blockers, func(b *Blocker) bool {
-				return b.Fix == nil && b.HasSameSubject(c) && slices.Equal(b.Values(), c.Values())
-			}) {
+			} else if !s.isUnfixed(c) {
 				return nil, sideEffect{c}
 			}
 		}
+
 		if len(remaining) > 0 {
 			break
 		}
 	}
+
 	return remaining, nil
 }
