@@ -8,11 +8,14 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/muster-dev/muster/internal/cluster/addons"
 	"github.com/muster-dev/muster/internal/kops"
@@ -213,19 +216,31 @@ func (s *setup) makeEdit(e seededEdit) {
 		s.kubectl(object, writeEdited)
 		s.kubectl(object, "apply --filename "+file)
 	case byTool:
-		var partial map[string]any
-		if err := json.Unmarshal([]byte(patch), &partial); err != nil {
-			s.Fatal(err)
-		}
-		metadata := map[string]any{"name": e.object.Name}
-		maps.Copy(metadata, member(partial, "metadata"))
-		partial["metadata"], partial["kind"], partial["apiVersion"] = metadata, e.object.Kind, strings.TrimPrefix(e.object.Group+"/v1", "/")
-
-		data, _ := json.Marshal(partial)
-		write(s.T, file, string(data))
-		s.kubectl(object, "apply --server-side --force-conflicts --field-manager Terraform-"+e.mark+" --filename "+file)
+		s.applyAsATool(e.object, "Terraform-"+e.mark, patch)
 	default:
 		s.kubectl(object, strings.ReplaceAll(e.command, "MARK", e.mark))
+	}
+}
+
+// applyAsATool applies some fields on the server's side. kubectl would also take over the fields of an earlier kubectl apply, and remove them.
+func (s *setup) applyAsATool(id addondiff.ID, manager, fields string) {
+	var partial map[string]any
+	if err := json.Unmarshal([]byte(fields), &partial); err != nil {
+		s.Fatal(err)
+	}
+	metadata := map[string]any{"name": id.Name}
+	maps.Copy(metadata, member(partial, "metadata"))
+	partial["metadata"], partial["kind"], partial["apiVersion"] = metadata, id.Kind, path.Join(id.Group, "v1")
+	body, _ := json.Marshal(partial)
+
+	root := "/api/v1"
+	if id.Group != "" {
+		root = "/apis/" + id.Group + "/v1"
+	}
+	request := s.kube.Client.CoreV1().RESTClient().Patch(types.ApplyPatchType).AbsPath(root)
+	request.NamespaceIfScoped(id.Namespace, id.Kind != "ClusterRole").Resource(strings.ToLower(id.Kind) + "s").Name(id.Name)
+	if err := request.Param("fieldManager", manager).Param("force", "true").Body(body).Do(s.Context()).Error(); err != nil {
+		s.Fatalf("%s: %v", id, err)
 	}
 }
 
