@@ -294,6 +294,11 @@ kind: PodDisruptionBudget
 metadata: {name: app, namespace: kube-system}
 spec: {maxUnavailable: 1, selector: {matchLabels: {app: app}}}
 ---
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata: {name: app, namespace: kube-system}
+spec: {maxReplicas: 3, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: app}}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: app, namespace: kube-system, labels: {release: one}}
@@ -333,10 +338,7 @@ func TestAnAddonThatKopsCannotApplyIsNamedWithAFix(t *testing.T) {
 			`patch deployment/app --field-manager kubectl-edit --patch '{"spec":{"template":{"spec":{"volumes":[{"name":"extra","emptyDir":{}}]}}}}'`,
 			`patch deployment/app --patch '` + inContainer("controller", `"volumeMounts":[{"name":"extra","mountPath":"/extra"}]`) + `'`,
 		}, needsDryRun: true, cause: "volumeMounts"},
-		{commands: []string{
-			budget + "kubectl-edit",
-			`patch pdb/app --type json --patch '[{"op":"replace","path":"/metadata/managedFields/0/apiVersion","value":"policy/v1beta1"}]'`,
-		}, cause: "cannot merge"},
+		{commands: []string{`patch horizontalpodautoscalers.v1.autoscaling/app --field-manager kubectl-edit --patch '{"spec":{"maxReplicas":9}}'`}, cause: "cannot merge"},
 	} {
 		name := fmt.Sprint("app", i)
 		manifest := strings.Replace(smallAddon, "release: one", "release: two", 1)
@@ -345,7 +347,7 @@ func TestAnAddonThatKopsCannotApplyIsNamedWithAFix(t *testing.T) {
 		}
 		today, next := channelOf(name, smallAddon), channelOf(name, manifest)
 
-		s.kubectl("", "delete --ignore-not-found pdb/app deployment/app")
+		s.kubectl("", "delete --ignore-not-found pdb/app hpa/app deployment/app")
 		s.applyChannel("KOPS_BEFORE", today)
 		for _, command := range c.commands {
 			s.kubectl("", command)

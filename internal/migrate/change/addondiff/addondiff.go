@@ -136,7 +136,7 @@ func (a Addon) lostInObject(id ID, today, next Object, outcomes map[ID]Outcome) 
 	}
 
 	c := a.newComparison(id)
-	c.compare(field{by: c.managers, today: today.fields(), live: live.fields(), next: next.fields(), after: outcome.Object.fields()})
+	c.compareObject(today, next, outcome.Object)
 	return c.edits
 }
 
@@ -145,7 +145,7 @@ func (a Addon) lostInObject(id ID, today, next Object, outcomes map[ID]Outcome) 
 func (a Addon) lostWithObject(id ID, today Object, removesAddon bool) (edits []Edit) {
 	c := a.newComparison(id)
 	c.deletes = true
-	c.compare(field{by: c.managers, today: today.fields(), live: a.Live[id].fields()})
+	c.compareObject(today, nil, nil)
 
 	for _, e := range c.edits {
 		if !removesAddon || e.wouldBeMissed() {

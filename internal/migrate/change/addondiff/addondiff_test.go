@@ -229,3 +229,13 @@ func TestTheOutcomeOfADryRunOverridesTheModel(t *testing.T) {
 		}
 	}
 }
+
+func TestKubectlApplyHasNotMeantWhatItWasNotGiven(t *testing.T) {
+	for given, want := range map[string]string{`{"spec": {}}`: "", `{"spec": {"someDefault": 7}}`: "spec.someDefault: 7 -> <nil>"} {
+		live := edited("  replicas: 2", "  replicas: 2\n  someDefault: 7", "kubectl-client-side-apply", `"f:someDefault": {}`)
+		live = append(live, "  labels:", "  annotations: {kubectl.kubernetes.io/last-applied-configuration: '"+given+"'}\n  labels:")
+		if got := lost(t, nil, live, unchanged); got != want {
+			t.Errorf("%s: got %q", given, got)
+		}
+	}
+}

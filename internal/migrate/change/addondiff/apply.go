@@ -73,6 +73,13 @@ func TakeoverError(live Object) string {
 	return ""
 }
 
+// WithMetadataOf returns an object with the labels and annotations of another.
+func (o Object) WithMetadataOf(other Object) Object {
+	merged := maps.Clone(o)
+	merged["metadata"] = other["metadata"]
+	return merged
+}
+
 // TakeOver returns the result of a dry run without the fields that kOps would have taken over and removed, and whether there are any.
 func TakeOver(applied, next Object) (_ Object, hasChanged bool) {
 	kept := withoutTakenOver(applied.fields(), next.fields(), managersOf(applied))

@@ -32,6 +32,8 @@ type field struct {
 	today, next any
 	// live is the value in the cluster, and after is what kOps makes of it.
 	live, after any
+	// lastApplied is the value that kubectl apply was last given.
+	lastApplied any
 	// isMoved means that next and after are from another path, because the next manifest renames the field's container.
 	isMoved bool
 }
@@ -44,11 +46,21 @@ type comparison struct {
 	applied, deletes bool
 	// managers are those of the whole object. There are none if somebody has cleared them.
 	managers managers
-	edits    []Edit
+	// lastApplied is the object that kubectl apply was last given; nil if there is none.
+	lastApplied Object
+	edits       []Edit
 }
 
 func (a Addon) newComparison(id ID) *comparison {
-	return &comparison{id: id, live: a.Live[id], applied: a.Applied, managers: managersOf(a.Live[id])}
+	live := a.Live[id]
+	return &comparison{id: id, live: live, applied: a.Applied, managers: managersOf(live), lastApplied: live.lastApplied()}
+}
+
+// compareObject adds the lost edits of the whole object. next and after are nil if the update deletes it.
+func (c *comparison) compareObject(today, next, after Object) {
+	c.compare(field{
+		by: c.managers, today: today.fields(), live: c.live.fields(), next: next.fields(), after: after.fields(), lastApplied: c.lastApplied.fields(),
+	})
 }
 
 // compare adds the lost edits of a field and of its parts.
@@ -110,7 +122,7 @@ func (c *comparison) compareMembers(f field) bool {
 		}
 		c.compare(field{
 			path: f.path.with(key), by: f.by.ofMember(key), isMoved: f.isMoved,
-			today: today[key], live: live[key], next: next[key], after: after[key],
+			today: today[key], live: live[key], next: next[key], after: after[key], lastApplied: asMap(f.lastApplied)[key],
 		})
 	}
 	return true
@@ -135,11 +147,12 @@ func (c *comparison) compareItems(f field) bool {
 	}
 
 	today, live, next, after := byKey(f.today, keys), byKey(f.live, keys), byKey(f.next, keys), byKey(f.after, keys)
+	lastApplied := byKey(f.lastApplied, keys)
 	oldName, newName := renamedContainer(f.path, today, next)
 	for _, key := range keysOf(today, live) {
 		item := field{
 			path: f.path.with("[" + key + "]"), by: managers[key], isMoved: f.isMoved,
-			today: today[key], live: live[key], next: next[key], after: after[key],
+			today: today[key], live: live[key], next: next[key], after: after[key], lastApplied: lastApplied[key],
 		}
 		if key == oldName && newName != "" && item.live != nil && item.after == nil {
 			item.next, item.after, item.isMoved = next[newName], after[newName], true
@@ -182,17 +195,17 @@ func (c *comparison) isLostAddition(f field) bool {
 
 	for _, m := range f.by {
 		becomesKopsField := m.isKops() && !c.deletes
-		if !c.isPerson(m) && !becomesKopsField {
+		if !c.isPerson(m, f) && !becomesKopsField {
 			return false
 		}
 	}
-	return slices.ContainsFunc(f.by, c.isPerson)
+	return c.hasPerson(f)
 }
 
 // wasWrittenByHand reports whether a live value that differs from today's manifest is a person's, and neither a default nor what a
 // webhook, a controller or an older kOps has set.
 func (c *comparison) wasWrittenByHand(f field) bool {
-	if slices.ContainsFunc(f.by, c.isPerson) {
+	if c.hasPerson(f) {
 		return true
 	}
 
@@ -207,11 +220,21 @@ func (c *comparison) wasWrittenByHand(f field) bool {
 	return c.applied && f.today != nil
 }
 
-// isPerson is [manager.isPerson], except for kubectl apply on an object that no later kOps has applied than those that ran that command.
-// Unless the cluster has today's manifest, the values may be those of an older one.
-func (c *comparison) isPerson(m manager) bool {
-	mayBeOlderKops := m.name == clientSideApply && !c.applied && !c.managers.includeKops()
-	return m.isPerson() && !mayBeOlderKops
+func (c *comparison) hasPerson(f field) bool {
+	return slices.ContainsFunc(f.by, func(m manager) bool { return c.isPerson(m, f) })
+}
+
+// isPerson is [manager.isPerson] for a manager of a field. It knows two cases in which kubectl apply has not written what a person meant.
+func (c *comparison) isPerson(m manager, f field) bool {
+	if m.name != clientSideApply {
+		return m.isPerson()
+	}
+
+	// It also manages the defaults of an object that it has created.
+	isDefault := c.lastApplied != nil && f.lastApplied == nil
+	// Older releases of kOps ran it. Unless the cluster has today's manifest, or a later kOps has applied one, the values may be theirs.
+	mayBeOlderKops := !c.applied && !c.managers.includeKops()
+	return !isDefault && !mayBeOlderKops
 }
 
 // wasRemoved reports whether somebody has removed a field that today's manifest has and the live object lacks. kOps remains the manager of

@@ -1,6 +1,7 @@
 package addondiff
 
 import (
+	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
@@ -80,13 +81,18 @@ func (a Addon) wasCreatedByHand(id ID, o Object) bool {
 }
 
 func (o Object) wasAppliedFromAManifestOfKops() bool {
-	applied, err := Parse([]byte(o.text("metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration")))
-	if err != nil || len(applied) != 1 {
-		return false
-	}
+	applied := o.lastApplied()
+	created, hasKey := asMap(applied["metadata"])["creationTimestamp"]
+	return hasKey && created == nil && applied.Addon() != ""
+}
 
-	created, hasKey := asMap(applied[0]["metadata"])["creationTimestamp"]
-	return hasKey && created == nil && applied[0].Addon() != ""
+// lastApplied returns the object that kubectl apply was last given for a live one; nil if there is none.
+func (o Object) lastApplied() (applied Object) {
+	annotation := o.text("metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration")
+	if json.Unmarshal([]byte(annotation), &applied) != nil {
+		return nil
+	}
+	return applied
 }
 
 // loggingFlag matches the flags that only change what a program logs.

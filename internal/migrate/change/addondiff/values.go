@@ -21,6 +21,8 @@ var defaults = map[string][]any{
 	"sessionAffinity": {"None"}, "strategy": {"None"}, "successThreshold": {1.0}, "terminationGracePeriodSeconds": {30.0},
 	"terminationMessagePath": {"/dev/termination-log"}, "terminationMessagePolicy": {"File"}, "timeoutSeconds": {1.0, 10.0},
 	"type": {"", "ClusterIP", "Opaque", "RollingUpdate"}, "volumeBindingMode": {"Immediate"},
+	"attachRequired": {true}, "fsGroupPolicy": {"ReadWriteOnceWithFSType"}, "podInfoOnMount": {false}, "requiresRepublish": {false},
+	"seLinuxMount": {false}, "storageCapacity": {false}, "preemptionPolicy": {"PreemptLowerPriority"}, "podManagementPolicy": {"OrderedReady"},
 }
 
 // isCopy reports whether a member of a map has the value of the member that it defaults to.

@@ -91,10 +91,13 @@ func (t *Tester) apply(ctx context.Context, live, next addondiff.Object) addondi
 	}
 
 	validated, isAnswered := t.patch(ctx, next, addondiff.PatchTo(live, after.Object))
-	if isAnswered {
-		after.Refusal = validated.Refusal
+	switch {
+	case !isAnswered:
+		return after
+	case validated.Refusal != nil:
+		return validated
 	}
-	return after
+	return addondiff.Outcome{Object: validated.Object.WithMetadataOf(after.Object)} // which has its defaults again
 }
 
 // findRepair returns the first repair that the API server accepts, and after which it accepts the next manifest; nil if there is none.
