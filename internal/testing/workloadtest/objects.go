@@ -59,7 +59,7 @@ func (w *workload) podSpec(pod string, revision int) corev1.PodSpec {
 	if w.Kind == Job || w.Kind == CronJob {
 		spec.RestartPolicy = corev1.RestartPolicyOnFailure
 	}
-	if w.Kind == DaemonSet {
+	if w.Kind == DaemonSet || w.ToleratesAll {
 		spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
 	}
 	if w.OnePerNode {

@@ -161,9 +161,9 @@ const (
 // the order of pkg/scheduler/apis/config/v1/default_plugins.go.
 func (n *node) filter(w *workload) string {
 	switch {
-	case n.cordoned:
+	case n.cordoned && !w.ToleratesAll:
 		return reasonCordoned
-	case n.tainted:
+	case n.tainted && !w.ToleratesAll:
 		return reasonTainted
 	case !n.hasLabels(w.NodeSelector):
 		return reasonSelector
@@ -263,8 +263,10 @@ func (c *Cluster) bestNode(p *pod, feasible []*node) *node {
 	var best *node
 	bestScore, ties := -1, 0
 	for _, n := range feasible {
-		score := 3 * (100 - 100*n.softTaints/mostTaints)
-		score += int(100 * (n.milliCPU - n.usedMilliCPU - w.MilliCPU) / n.milliCPU)
+		score := int(100 * (n.milliCPU - n.usedMilliCPU - w.MilliCPU) / n.milliCPU)
+		if !w.ToleratesAll {
+			score += 3 * (100 - 100*n.softTaints/mostTaints)
+		}
 		if spreads {
 			room := float64(mostSiblings+fewestSiblings-n.podsOf[w])*siblingWeight + skews
 			score += 2 * int(100*room/(float64(mostSiblings)*siblingWeight+skews))

@@ -54,6 +54,7 @@ type Workload struct {
 	MilliCPU     int64             // that a pod requests; default 100
 	NodeSelector map[string]string // default none
 	OnePerNode   bool              // required anti-affinity by hostname
+	ToleratesAll bool              // every taint, and so a cordon too
 	VolumeZone   string            // the zone of each pod's PersistentVolume; default no volume
 
 	Pull     time.Duration // to pull the image on a node that lacks it; default 0

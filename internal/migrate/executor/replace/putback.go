@@ -96,7 +96,7 @@ func describeReturn(returning []string, missing []roll.Absence) string {
 
 	var parts []string
 	if len(back) > 0 {
-		parts = append(parts, "Muster has put back the pods of "+humanize.FirstFew(back, ", ")+", and they are ready again")
+		parts = append(parts, "Muster has put back the pods of "+humanize.FirstFew(back, ", ")+" since then, and they are ready again")
 	}
 	if len(missing) > 0 {
 		parts = append(parts, "not back yet: "+humanize.FirstFew(lists.Map(missing, roll.Absence.String), "; "))

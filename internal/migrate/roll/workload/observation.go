@@ -49,6 +49,8 @@ type observedPod struct {
 	readySince time.Time
 	// up is true if it has been ready for long enough to be counted on.
 	up bool
+	// rebounded is true if it would be up, but has been scheduled onto a drained node.
+	rebounded bool
 }
 
 // newObservation indexes a snapshot. previous is nil for the first.

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,6 +50,8 @@ type Pod struct {
 	critical bool
 	// runsOnce is true for a pod that ends by itself, such as a Job's.
 	runsOnce bool
+	// toleratesCordon is true if the scheduler may put it on a cordoned node.
+	toleratesCordon bool
 
 	terminating, finished bool
 	ready                 bool
@@ -83,6 +86,7 @@ func Summarize(p *corev1.Pod) Pod {
 	}
 	s.owner, s.workload = ownersOf(p)
 	s.pattern = patternOf(p, s.owner)
+	s.toleratesCordon = slices.ContainsFunc(p.Spec.Tolerations, toleratesCordon)
 
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodReady {
@@ -109,6 +113,12 @@ func Summarize(p *corev1.Pod) Pod {
 	s.trouble = troubleOf(p)
 
 	return s
+}
+
+func toleratesCordon(t corev1.Toleration) bool {
+	hasKey := t.Key == "" || t.Key == corev1.TaintNodeUnschedulable
+	hasEffect := t.Effect == "" || t.Effect == corev1.TaintEffectNoSchedule
+	return hasKey && hasEffect && t.Value == ""
 }
 
 // isLive reports whether the pod's owner counts it as one of its pods.

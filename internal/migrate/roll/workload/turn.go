@@ -99,7 +99,9 @@ func (w *Watch) giveTurns(ctx context.Context) error {
 	q := queue{Watch: w, holders: map[Ref]map[string]bool{}, begun: map[string]bool{}}
 	for _, a := range w.accounts {
 		for _, e := range a.Evictions {
-			q.hold(a.Workload, e.Node)
+			if !a.hasOnlyRebounds(w.seen) || !w.waitsForRebound(e.Node) {
+				q.hold(a.Workload, e.Node)
+			}
 			q.begun[e.Node] = true
 		}
 	}
@@ -197,7 +199,7 @@ func (q queue) needsTurn(p *observedPod) bool {
 func (q queue) tryAllow(ctx context.Context, d *nodeDrain, p *observedPod) bool {
 	a := q.accounts[p.owner]
 	switch {
-	case !p.ready, q.abandoned[p.owner], a != nil && a.hasAllowed(p.podID):
+	case !p.ready, p.rebounded, q.abandoned[p.owner], a != nil && a.hasAllowed(p.podID):
 		return true
 	case q.Ignores(p.Namespace, p.Name):
 		q.giveUp(p.workload, ignoredByOperator)

@@ -25,6 +25,9 @@ type wait struct {
 	// rolledOut is how many of the missing pods a rollout is starting under another owner.
 	rolledOut int
 
+	// rebounds has the successors that have been up on a drained node.
+	rebounds map[podID]bool
+
 	// owner is the owner as last read, and ownerErr why the last read has failed.
 	owner    ownerState
 	ownerErr error
@@ -71,18 +74,18 @@ type shortfall struct {
 
 // needs returns what the missing pods wait for.
 func (s shortfall) needs() roll.Need {
-	nodeless, crowdedOut := 0, 0
+	nodeless, afterRemoval := 0, 0
 	for _, p := range s.down {
-		if p.trouble.kind == unschedulable {
+		if p.trouble.kind == unschedulable || p.rebounded {
 			nodeless++
 		}
-		if p.trouble.isCrowdedOut() && s.proven {
-			crowdedOut++
+		if p.trouble.isCrowdedOut() && s.proven || p.rebounded {
+			afterRemoval++
 		}
 	}
 
 	switch {
-	case len(s.down) == 0 && s.leaving && !s.rollingOut, len(s.down) > 0 && crowdedOut == len(s.down):
+	case len(s.down) == 0 && s.leaving && !s.rollingOut, len(s.down) > 0 && afterRemoval == len(s.down):
 		return roll.NeedsRemoval
 	case len(s.down) > 0 && nodeless == len(s.down):
 		return roll.NeedsNode
@@ -115,7 +118,8 @@ func (w *Watch) judge(ctx context.Context, wt *wait, s shortfall) roll.Absence {
 	// Time does not count while the cause is the roll's own doing, and has a deadline of its own.
 	waitsForNode := t.kind == unschedulable
 	waitsForOthers := s.othersStarting && (t.kind == crashing || t.kind == refused && pod == nil)
-	if s.draining && len(s.down) == 0 || waitsForNode || waitsForOthers || wt.absence.Needs == roll.NeedsNode {
+	stillServes := pod != nil && pod.rebounded && w.seen.nodes[pod.node].healthy
+	if s.draining && len(s.down) == 0 || stillServes || waitsForNode || waitsForOthers || wt.absence.Needs == roll.NeedsNode {
 		wt.since = now
 	}
 	if t.kind == noTrouble || waitsForNode && s.nodeExpected || waitsForOthers || wt.troubleSince.IsZero() {
@@ -160,6 +164,8 @@ func (w *Watch) findTrouble(ctx context.Context, wt *wait, s shortfall, pod *obs
 	switch {
 	case pod != nil && pod.trouble.kind != noTrouble:
 		return pod.trouble
+	case pod != nil && pod.rebounded:
+		return trouble{text: "tolerates the cordon, and moves only when that node is gone"}
 	case pod != nil && (pod.ready || pod.node == ""):
 		return trouble{}
 	case pod != nil:

@@ -218,6 +218,7 @@ func (w *Watch) update(ctx context.Context, a *account) {
 		w.unsaved = true
 	}
 
+	a.noteRebounds(w.seen)
 	a.sortEvictions(w.seen)
 	wanted := len(a.Evictions)
 	a.Evictions = slices.DeleteFunc(a.Evictions, func(e eviction) bool { return w.Ignores(e.Pod.Namespace, e.Pod.Name) })
