@@ -35,6 +35,8 @@ type Finding struct {
 	Values string `json:"-"`
 	// IsChoice means that the operator may decide about the finding by answering a question. That is never so if it protects data.
 	IsChoice bool `json:"-"`
+	// IsImpossible means that kOps or the cloud refuses the finding's change, so that accepting it does not help.
+	IsImpossible bool `json:"-"`
 }
 
 // Summary returns the finding in one line: what was seen, and what to do. The cluster itself is not named as the subject.

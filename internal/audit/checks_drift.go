@@ -57,9 +57,9 @@ type Drift struct {
 	Resource string
 	// Text describes the change, with the old and the new value.
 	Text string
-	// Values and IsChoice are as in a [Finding].
-	Values   string
-	IsChoice bool
+	// Values, IsChoice and IsImpossible are as in a [Finding].
+	Values                 string
+	IsChoice, IsImpossible bool
 
 	Harmless, OfMigration bool
 	// Fix says how to keep today's state.
@@ -106,7 +106,7 @@ func checkPreviews(in Input, r *Report) {
 			r.addFinding(harmlessDrift, d.Resource, "%s", d.Text)
 		} else {
 			f := block(d.findingID(), d.Resource, d.Text, d.Fix)
-			f.Values, f.IsChoice = d.Values, d.IsChoice
+			f.Values, f.IsChoice, f.IsImpossible = d.Values, d.IsChoice, d.IsImpossible
 		}
 	}
 	if text := p.DescribeRestoredLifetimes(); text != "" {

@@ -187,7 +187,8 @@ func (m *migration) refuse(v verdict.Verdict) error {
 	if f, ok := lists.Find(v.Blockers, audit.Finding.IsDrift); ok && slices.ContainsFunc(v.Blockers, audit.Finding.FixRunsAnUpdate) {
 		fmt.Fprintf(m.s.Out, "Fix %s first: another fix runs an update, which would make those changes.\n", f.ID)
 	}
-	if f, ok := lists.Find(v.Blockers, audit.Finding.IsForTheOperatorToJudge); ok {
+	acceptingHelps := func(f audit.Finding) bool { return f.IsForTheOperatorToJudge() && !f.IsImpossible }
+	if f, ok := lists.Find(v.Blockers, acceptingHelps); ok {
 		fmt.Fprintf(m.s.Out, "To let such a change happen, accept it with --accept; see: %s\n", findings.ExplainCommand(f))
 	}
 	again := m.againWith(v.KopsInstead())

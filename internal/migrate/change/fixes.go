@@ -61,7 +61,7 @@ func driftOf(c drift.Change) audit.Drift {
 
 	return audit.Drift{
 		Resource: c.Resource.Address(), Text: text, Values: c.Checksum(),
-		Harmless: !c.Blocks(), OfMigration: c.OfMigration, IsChoice: !c.ThreatensData(),
+		Harmless: !c.Blocks(), OfMigration: c.OfMigration, IsChoice: !c.ThreatensData(), IsImpossible: c.IsImpossible(),
 	}
 }
 
