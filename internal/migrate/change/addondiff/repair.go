@@ -31,8 +31,10 @@ func Repairs(today, live, next Object, cause string) []Repair {
 		return []Repair{alignVersions(live)}
 	}
 
-	var named, others []Repair
+	var named, adoptions, others []Repair
 	for _, l := range leftovers(leftover{today: today.fields(), value: live.fields()}, next.fields(), managersOf(live)) {
+		adoptions = append(adoptions, l.adoption(live))
+
 		repair := l.removal(live)
 		if strings.Contains(strings.ToLower(cause), strings.ToLower(strings.Trim(l.path.Last(), "[]"))) {
 			named = append(named, repair)
@@ -40,7 +42,7 @@ func Repairs(today, live, next Object, cause string) []Repair {
 			others = append(others, repair)
 		}
 	}
-	return slices.Concat(named, handovers(live), others)
+	return slices.Concat(named, handovers(live), adoptions, others)
 }
 
 // A leftover is a field of a live object that stays although the next manifest lacks it.
@@ -51,6 +53,9 @@ type leftover struct {
 	today, value any
 	// replaced has the members that today's manifest has beside the field, and that the live object lacks.
 	replaced map[string]any
+	// inManagers leads to the field in an entry of managedFields.
+	inManagers Path
+	by         managers
 }
 
 // leftovers returns those below a field that the next manifest has.
@@ -61,6 +66,7 @@ func leftovers(parent leftover, next any, by managers) (all []leftover) {
 		case next != nil:
 			all = append(all, leftovers(child, next, by)...)
 		case !isDefault && !by.areTakenOver() && parent.path.Last() != "metadata":
+			child.by = by
 			all = append(all, child)
 		}
 	}
@@ -69,17 +75,26 @@ func leftovers(parent leftover, next any, by managers) (all []leftover) {
 	replaced := maps.Clone(today)
 	maps.DeleteFunc(replaced, func(key string, value any) bool { return members[key] != nil || matches(key, value, nil) })
 	for _, key := range keysOf(members, nil) {
-		child := leftover{parent.path.with(key), Path(parent.pointer).with(key), today[key], members[key], replaced}
+		child := leftover{
+			path: parent.path.with(key), pointer: Path(parent.pointer).with(key), inManagers: parent.inManagers.with("f:" + key),
+			today: today[key], value: members[key], replaced: replaced,
+		}
 		if !isCopy(key, members) {
 			visit(child, asMap(next)[key], by.ofMember(key))
 		}
 	}
 
 	keys, managers := by.ofItems()
+	if len(by) == 0 {
+		keys = usualKeys(parent.path.Last(), parent.value)
+	}
 	items, _ := parent.value.([]any)
 	for i := 0; keys != nil && i < len(items); i++ {
 		key := keyOf(asMap(items[i]), keys)
-		child := leftover{parent.path.with("[" + key + "]"), Path(parent.pointer).with(strconv.Itoa(i)), byKey(parent.today, keys)[key], items[i], nil}
+		child := leftover{
+			path: parent.path.with("[" + key + "]"), pointer: Path(parent.pointer).with(strconv.Itoa(i)),
+			inManagers: parent.inManagers.with(nameInManagers(asMap(items[i]), keys)), today: byKey(parent.today, keys)[key], value: items[i],
+		}
 		visit(child, byKey(next, keys)[key], managers[key])
 	}
 	return all
@@ -96,6 +111,44 @@ func (l leftover) removal(live Object) Repair {
 			r.change("add", parent.with(key), l.replaced[key])
 		}
 	}
+	return r
+}
+
+func nameInManagers(item map[string]any, keys []string) string {
+	identity := map[string]any{}
+	for _, key := range keys {
+		identity[key] = item[key]
+	}
+	data, _ := json.Marshal(identity) // it was decoded from JSON
+	return "k:" + string(data)
+}
+
+// adoption returns the repair that makes kOps the only manager of a leftover, so that kOps removes it. It changes no value.
+func (l leftover) adoption(live Object) Repair {
+	r := Repair{What: "let kOps remove " + l.path.String() + " when it applies the add-on", Result: live.clone()}
+	for _, m := range l.by {
+		if !m.isTakenOver() {
+			entry := Path{"metadata", "managedFields", strconv.Itoa(m.index), "fieldsV1"}
+			r.change("remove", slices.Concat(entry, l.inManagers), nil)
+		}
+	}
+	if slices.ContainsFunc(l.by, manager.isTakenOver) {
+		return r
+	}
+
+	fields := map[string]any{}
+	for _, name := range slices.Backward(l.inManagers) {
+		fields = map[string]any{name: fields}
+	}
+	entry := map[string]any{"manager": FieldManager, "operation": "Update", "apiVersion": live.APIVersion(), "fieldsType": "FieldsV1", "fieldsV1": fields}
+
+	entries, _ := r.Result.at("metadata", "managedFields").([]any)
+	if len(entries) == 0 {
+		r.change("add", Path{"metadata", "managedFields"}, []any{entry})
+		return r
+	}
+	r.Patch = append(r.Patch, Operation{Op: "add", Path: "/metadata/managedFields/-", Value: entry})
+	asMap(r.Result["metadata"])["managedFields"] = append(entries, entry)
 	return r
 }
 

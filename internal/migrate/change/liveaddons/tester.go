@@ -103,11 +103,16 @@ func (t *Tester) apply(ctx context.Context, live, next addondiff.Object) addondi
 // findRepair returns the first repair that the API server accepts, and after which it accepts the next manifest; nil if there is none.
 func (t *Tester) findRepair(ctx context.Context, today, live, next addondiff.Object, cause string) *addondiff.Repair {
 	modelKnowsCause := addondiff.Predict(live, next).Refusal != nil
-	repairs := addondiff.Repairs(today, live, next, cause)
-	for _, repair := range repairs[:min(len(repairs), maxRepairs)] {
+	tried := 0
+	for _, repair := range addondiff.Repairs(today, live, next, cause) {
 		after := addondiff.Predict(repair.Result, next)
 		if after.Refusal != nil {
 			continue
+		}
+
+		tried++
+		if tried > maxRepairs {
+			break
 		}
 
 		repaired, isAnswered := t.patch(ctx, next, repair.Patch)
