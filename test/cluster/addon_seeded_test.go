@@ -132,7 +132,7 @@ func appended(list any, item string) string {
 // Muster names exactly those of many edits that kOps 1.36 undoes. The test prints how many the model gets right without a dry run.
 func TestSeededEditsOfAddonsAreNamedExactlyIfTheyAreLost(t *testing.T) {
 	fixture.UseRealKops(t)
-	for seed, networking := range []string{"cilium", "amazonvpc"} {
+	for seed, networking := range []string{"cilium", "calico"} {
 		t.Run(networking, func(t *testing.T) {
 			s := emptyAccount(t, "prod.k8s.local")
 			s.useClients()

@@ -121,11 +121,13 @@ func withoutTakenOver(value, next any, by managers) any {
 
 // overlay returns the value of a field after the next manifest's has been written over it.
 func overlay(key string, value, next any, by managers) any {
-	if next == nil {
-		return value
-	}
-
 	switch next := next.(type) {
+	case nil: // the manifest says null, which clears only a field that is written as a whole
+		if by.writeAsAWhole() {
+			return nil
+		}
+		return value
+
 	case map[string]any:
 		isAtomic := key == "nodeSelector" || key == "selector"
 		if value == nil || isAtomic || by.writeAsAWhole() && len(next) > 0 {
