@@ -17,9 +17,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/change/shown"
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
 	"github.com/muster-dev/muster/internal/migrate/imagepin"
-	"github.com/muster-dev/muster/internal/migrate/kopsbin/download"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
+	"github.com/muster-dev/muster/internal/migrate/tool/download"
 	"github.com/muster-dev/muster/internal/shell"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )

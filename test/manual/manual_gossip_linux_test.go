@@ -19,7 +19,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist"
 	"github.com/muster-dev/muster/internal/gossip/weave"
-	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/portforwardtest"
 	"github.com/muster-dev/muster/internal/testing/testca"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan/tested"
-	"github.com/muster-dev/muster/internal/migrate/subprocess"
+	"github.com/muster-dev/muster/internal/migrate/tool/subprocess"
 	"github.com/muster-dev/muster/test/matrix"
 	"github.com/muster-dev/muster/test/suite/migrated"
 )

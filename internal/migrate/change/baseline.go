@@ -10,9 +10,9 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
-	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
+	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 )
 
 // ReviewToday returns what an update of today's spec would undo. It needs no kOps that migrates. It returns false if kOps cannot tell.

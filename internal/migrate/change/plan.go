@@ -20,10 +20,10 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/change/remedy"
 	"github.com/muster-dev/muster/internal/migrate/change/shown"
 	"github.com/muster-dev/muster/internal/migrate/etcdpin"
-	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
+	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 )
 
 // Options are the binaries and the settings with which the operator would migrate.

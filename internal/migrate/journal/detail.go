@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 )
 
 // This file defines the details of a journal's entries. Package reconcile writes them; a migration's report is made

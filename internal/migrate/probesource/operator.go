@@ -22,7 +22,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 )
 
 // Operator is the operator's machine, which reaches the API as kubectl does.

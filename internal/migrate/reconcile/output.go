@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/migrate/tool/redact"
 )
 
 // outputLog keeps the last lines of an action's output. It is safe for concurrent

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/retry"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
 // preconditionTimeout bounds the wait for a precondition, such as for a control-plane node to come back.

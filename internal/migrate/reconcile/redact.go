@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/redact"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/tool/redact"
 )
 
 // redactedProgress removes secrets from the text that a run shows, as the journal does from what it stores.

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
 // The repetition comes long before the next renewal would notice that the lock is gone.

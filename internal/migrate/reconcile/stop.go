@@ -7,9 +7,9 @@ import (
 	"fmt"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/tool/redact"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
 // stop ends a pass early although the run itself has no error: a gate did not pass, or the run waits for the operator.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 )
 
 func TestAvailabilityThatWasNotMeasuredDoesNotReadAsAPass(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/retry"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
 // ErrPaused reports that a roll ended on [Controls.Pause], with no replacement in progress.

@@ -3,7 +3,7 @@ package runner
 import (
 	"context"
 
-	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 )
 
 // findKops sets the kops binaries. They get a kubeconfig in which the verified context has the cluster's name.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 )
 
 func TestARegressionOfKopsIsRefusedOnlyIfItHarmsTheCluster(t *testing.T) {

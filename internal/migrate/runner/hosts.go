@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/retry"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
 // hostsCheckTimeout bounds the check of [Runner.hostsGates], which observes the cluster and reads logs.

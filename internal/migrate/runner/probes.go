@@ -14,8 +14,8 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/probesource"
+	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 )
 
 // probeSources returns the sources from which the API is probed, and the unusable ones with reasons. It warns if the

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"

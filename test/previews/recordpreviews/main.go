@@ -22,7 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	openstore "github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 	"github.com/muster-dev/muster/test/previews"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/migrate/tool/redact"
 )
 
 // Summary is a preview, sorted by cause. A resource that changes for several causes is in several lists.

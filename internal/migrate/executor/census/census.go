@@ -9,9 +9,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/workload"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
 // Census is the [reconcile.Census] of one run.

@@ -8,9 +8,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/runner"
+	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 )
 
 // An applier does to the fake cloud what Terraform and the printed commands do, when a run prints a cue.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
 // deregisterTimeout bounds the wait for load balancers to deregister an instance. A target group's deregistration delay can

@@ -15,11 +15,11 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/roll/recovery"
 	"github.com/muster-dev/muster/internal/migrate/roll/workload"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
 // rollCluster is the [roll.Cluster] of one step.

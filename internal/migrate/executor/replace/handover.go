@@ -16,9 +16,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/handover"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
 // newHandover returns what launches the successor of the only control-plane node first; nil for any other cluster.

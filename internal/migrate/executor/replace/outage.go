@@ -17,10 +17,10 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/roll/recovery"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
 // Recover is that of [reconcile.Recoverer]. It ends by returning the nodes to service that a replacement has left cordoned, since

@@ -15,8 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/retry"
+	"github.com/muster-dev/muster/internal/migrate/tool/probe"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
 // Env is the environment of a run's steps. Its methods are safe for concurrent use.

@@ -3,7 +3,7 @@ package step
 import (
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 )
 
 func TestACommandNamesTheVersionOfAKopsThatIsMissing(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"context"
 
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
+	"github.com/muster-dev/muster/internal/migrate/tool/tfbin"
 )
 
 // Config configures how a plan via Terraform is applied, on AWS. Fields without a default are required.

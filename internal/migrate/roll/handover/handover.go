@@ -25,7 +25,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan/outage"
-	"github.com/muster-dev/muster/internal/migrate/retry"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
 // Group is the instance group of the only control-plane node.

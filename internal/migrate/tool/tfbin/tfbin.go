@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/subprocess"
+	"github.com/muster-dev/muster/internal/migrate/tool/subprocess"
 	"github.com/muster-dev/muster/internal/shell"
 )
 

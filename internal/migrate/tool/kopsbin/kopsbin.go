@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/subprocess"
+	"github.com/muster-dev/muster/internal/migrate/tool/subprocess"
 	"github.com/muster-dev/muster/internal/shell"
 )
 

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/migrate/retry"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
 // RunError is a failed run of kops.
