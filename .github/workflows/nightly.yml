@@ -9,7 +9,7 @@ permissions:
   contents: read
 
 env:
-  RESULTS: internal/migrate/plan/tested/results.tsv
+  RESULTS: internal/migrate/show/tested/results.tsv
 
 jobs:
   list:

@@ -138,7 +138,7 @@ func TestPurePackagesDoNoIO(t *testing.T) {
 	pure := []string{
 		"cluster", "cluster/spec", "cluster/upgrade", "cluster/manifest", "disk/plaintext", "kops",
 		"node/record", "node/endpoint", "node/identity", "humanize", "lists", "shell",
-		"audit", "audit/render", "audit/iam", "audit/iam/policy", "migrate/plan", "migrate/plan/problem", "migrate/plan/explain", "migrate/roll/limit", "migrate/page", "migrate/kopshook",
+		"audit", "audit/render", "audit/iam", "audit/iam/policy", "migrate/plan", "migrate/plan/problem", "migrate/show/explain", "migrate/roll/limit", "migrate/show/page", "migrate/kopshook",
 		"migrate/specchange", "migrate/change/drift", "migrate/imagepin", "migrate/change/shown", "migrate/observe/webhooks", "trial",
 	}
 	never := []string{"os", "net/http", "os/exec", "io/fs", "syscall"}

@@ -96,14 +96,14 @@ func TestEveryFolderHasImportRules(t *testing.T) {
 func TestTheEngineDoesNotImportReports(t *testing.T) {
 	eachImport(t, func(from, to string) {
 		engine := isBelow(from, "internal/migrate/reconcile") || isBelow(from, "internal/migrate/executor")
-		if engine && isBelow(to, "internal/migrate/report") {
+		if engine && isBelow(to, "internal/migrate/show/report") {
 			t.Errorf("%s imports %s", from, to)
 		}
 	})
 }
 
 func TestWhatOnlyReadsARunDoesNotImportTheEngine(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), "go", "list", "-C", "../..", "-deps", "./internal/migrate/observe/...", "./internal/migrate/report", "./internal/fleet/...").Output()
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-C", "../..", "-deps", "./internal/migrate/observe/...", "./internal/migrate/show/report", "./internal/fleet/...").Output()
 	if err != nil || !strings.Contains(string(out), "/migrate/runstate\n") || strings.Contains(string(out), "/migrate/reconcile\n") {
 		t.Errorf("observe, report and fleet should depend on runstate, and not on reconcile: %v\n%s", err, out)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
-	"github.com/muster-dev/muster/internal/migrate/plan/tested"
+	"github.com/muster-dev/muster/internal/migrate/show/tested"
 )
 
 // manifest returns a gossip cluster with Ubuntu, whose spec.api is given.

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/plan/tested"
+	"github.com/muster-dev/muster/internal/migrate/show/tested"
 	"github.com/muster-dev/muster/test/e2e"
 	"github.com/muster-dev/muster/test/matrix"
 )

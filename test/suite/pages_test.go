@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/muster-dev/muster/internal/migrate/plan/tested"
+	"github.com/muster-dev/muster/internal/migrate/show/tested"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 

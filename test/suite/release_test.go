@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/plan/tested"
+	"github.com/muster-dev/muster/internal/migrate/show/tested"
 	"github.com/muster-dev/muster/test/e2e"
 	"github.com/muster-dev/muster/test/matrix"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/plan/tested"
+	"github.com/muster-dev/muster/internal/migrate/show/tested"
 )
 
 // fakeScenarios stands in for the test binary. It adds the scenario to the file ran, and runs the script of that name, if there is one.

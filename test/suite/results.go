@@ -6,12 +6,12 @@ import (
 	"io"
 	"os"
 
-	"github.com/muster-dev/muster/internal/migrate/plan/tested"
+	"github.com/muster-dev/muster/internal/migrate/show/tested"
 	"github.com/muster-dev/muster/test/e2e"
 	"github.com/muster-dev/muster/test/matrix"
 )
 
-const resultsFile = "internal/migrate/plan/tested/results.tsv"
+const resultsFile = "internal/migrate/show/tested/results.tsv"
 
 func readResults() (tested.Results, error) {
 	data, err := os.ReadFile(resultsFile)

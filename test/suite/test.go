@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/plan/tested"
+	"github.com/muster-dev/muster/internal/migrate/show/tested"
 	"github.com/muster-dev/muster/internal/migrate/tool/subprocess"
 	"github.com/muster-dev/muster/test/matrix"
 	"github.com/muster-dev/muster/test/suite/migrated"

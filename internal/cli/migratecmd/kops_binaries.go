@@ -16,9 +16,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/live"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/runner"
+	"github.com/muster-dev/muster/internal/migrate/show/live"
 	"github.com/muster-dev/muster/internal/migrate/tool/download"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 )

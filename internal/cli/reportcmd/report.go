@@ -19,9 +19,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
-	"github.com/muster-dev/muster/internal/migrate/sshsig"
+	"github.com/muster-dev/muster/internal/migrate/show/report"
+	"github.com/muster-dev/muster/internal/migrate/show/sshsig"
 	"github.com/muster-dev/muster/internal/shell"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/show/page"
 )
 
 // maxBlockers is how many of the most common blockers are shown.

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/page"
+	"github.com/muster-dev/muster/internal/migrate/show/page"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/open"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/plan/explain"
+	"github.com/muster-dev/muster/internal/migrate/show/explain"
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/plan/explain"
+	"github.com/muster-dev/muster/internal/migrate/show/explain"
 )
 
 func TestPlanAnnouncesUnavoidableDowntime(t *testing.T) {

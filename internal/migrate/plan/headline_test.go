@@ -12,8 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/plan/explain"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
+	"github.com/muster-dev/muster/internal/migrate/show/explain"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 

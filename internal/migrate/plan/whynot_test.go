@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/plan/explain"
+	"github.com/muster-dev/muster/internal/migrate/show/explain"
 )
 
 func TestWhyNot(t *testing.T) {

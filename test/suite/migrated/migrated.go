@@ -8,8 +8,8 @@ import (
 	"regexp"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/plan/tested"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/show/tested"
 )
 
 const prefix = "migrated: "

@@ -9,9 +9,9 @@ import (
 	"github.com/muster-dev/muster/internal/audit/describe"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/plan/explain"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/show/explain"
 )
 
 // A person has taken a cluster of kOps 1.35 some way with 1.36: update; replace a worker or a member of the control plane; set none.

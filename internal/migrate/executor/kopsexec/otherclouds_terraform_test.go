@@ -7,7 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/plan/explain"
+	"github.com/muster-dev/muster/internal/migrate/show/explain"
 )
 
 // With a plan via Terraform, each step is shown as done as soon as it is done and no sooner, whether or not muster

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/show/page"
 )
 
 // HTML renders the plan as one self-contained page: the verdict, risks and assumptions, then the steps and the states

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/page"
+	"github.com/muster-dev/muster/internal/migrate/show/page"
 )
 
 // renderSteps renders each step with its actions and the results of its gates. Steps that need attention are expanded.

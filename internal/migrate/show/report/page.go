@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/page"
+	"github.com/muster-dev/muster/internal/migrate/show/page"
 )
 
 // HTML renders the report as one self-contained page.
