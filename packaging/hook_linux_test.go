@@ -11,7 +11,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/kopshook"
+	"github.com/muster-dev/muster/internal/migrate/plan/kopshook"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/testing/testca"
 )

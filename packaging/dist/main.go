@@ -22,7 +22,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit/binscan"
 	"github.com/muster-dev/muster/internal/cli/release"
-	"github.com/muster-dev/muster/internal/migrate/kopshook"
+	"github.com/muster-dev/muster/internal/migrate/plan/kopshook"
 	"github.com/muster-dev/muster/packaging/image"
 )
 

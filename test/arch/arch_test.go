@@ -138,8 +138,8 @@ func TestPurePackagesDoNoIO(t *testing.T) {
 	pure := []string{
 		"cluster", "cluster/spec", "cluster/upgrade", "cluster/manifest", "disk/plaintext", "kops",
 		"node/record", "node/endpoint", "node/identity", "humanize", "lists", "shell",
-		"audit", "audit/render", "audit/iam", "audit/iam/policy", "migrate/plan", "migrate/plan/problem", "migrate/show/explain", "migrate/roll/limit", "migrate/show/page", "migrate/kopshook",
-		"migrate/specchange", "migrate/change/drift", "migrate/imagepin", "migrate/change/shown", "migrate/observe/webhooks", "trial",
+		"audit", "audit/render", "audit/iam", "audit/iam/policy", "migrate/plan", "migrate/plan/problem", "migrate/show/explain", "migrate/plan/limit", "migrate/show/page", "migrate/plan/kopshook",
+		"migrate/plan/specchange", "migrate/change/drift", "migrate/plan/imagepin", "migrate/change/shown", "migrate/observe/webhooks", "trial",
 	}
 	never := []string{"os", "net/http", "os/exec", "io/fs", "syscall"}
 	for _, p := range pure {

@@ -82,7 +82,7 @@ func literalText(n ast.Node) (text string, ok bool) {
 
 func TestOnlyPackageShellBuildsPrintedCommands(t *testing.T) {
 	// kopshook writes the scripts of nodes, and enrol the subject "muster CLUSTER" of a certificate.
-	exempt := []string{"internal/shell", "internal/testing", "internal/migrate/kopshook", "internal/node/enrol"}
+	exempt := []string{"internal/shell", "internal/testing", "internal/migrate/plan/kopshook", "internal/node/enrol"}
 	eachFile(t, func(path string, file *ast.File) {
 		path = strings.TrimPrefix(path, "../../")
 		if slices.ContainsFunc(exempt, func(dir string) bool { return isBelow(path, dir) }) {

@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/change/shown"
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
-	"github.com/muster-dev/muster/internal/migrate/imagepin"
+	"github.com/muster-dev/muster/internal/migrate/plan/imagepin"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/tool/download"

@@ -3,7 +3,7 @@ package cmdflags
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
 // AddMaxAway adds --max-away, the number or percentage of workers replaced at once. If unset, amount stays zero.

@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/terraform"
+	"github.com/muster-dev/muster/internal/migrate/plan/terraform"
 )
 
 // NewPatch returns the command muster patch, which writes the load balancer's addresses into kOps's Terraform files.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/specchange"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/specchange"
 )
 
 // addSpecDiffs sets the SpecDiff of each step that edits the spec. It skips labs (simulated clusters): they store none.

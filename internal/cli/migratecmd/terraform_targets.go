@@ -9,7 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/terraform"
+	"github.com/muster-dev/muster/internal/migrate/plan/terraform"
 )
 
 func newTerraformTargets(s console.Streams) *cobra.Command {

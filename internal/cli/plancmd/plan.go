@@ -18,8 +18,8 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/specchange"
 	"github.com/muster-dev/muster/internal/migrate/show/explain"
-	"github.com/muster-dev/muster/internal/migrate/specchange"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/node/daemon"
 )

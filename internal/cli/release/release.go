@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/migrate/kopshook"
+	"github.com/muster-dev/muster/internal/migrate/plan/kopshook"
 	"github.com/muster-dev/muster/internal/node/daemon"
 )
 

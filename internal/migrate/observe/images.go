@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/imagepin"
+	"github.com/muster-dev/muster/internal/migrate/plan/imagepin"
 )
 
 // inspectImages describes the AMIs that the spec and the launch templates name.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/migrate/imagepin"
+	"github.com/muster-dev/muster/internal/migrate/plan/imagepin"
 )
 
 // flatcarCloud has one group, which runs Flatcar. Each read of the AMI ends with err.

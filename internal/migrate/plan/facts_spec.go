@@ -9,8 +9,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
-	"github.com/muster-dev/muster/internal/migrate/etcdpin"
-	"github.com/muster-dev/muster/internal/migrate/imagepin"
+	"github.com/muster-dev/muster/internal/migrate/plan/etcdpin"
+	"github.com/muster-dev/muster/internal/migrate/plan/imagepin"
 )
 
 // LostSpecChanges describes the changes of completed steps that the spec no longer has, one line each. seen are the observed states.

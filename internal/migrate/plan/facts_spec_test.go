@@ -6,7 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/migrate/etcdpin"
+	"github.com/muster-dev/muster/internal/migrate/plan/etcdpin"
 )
 
 func TestPinningEtcdIsNoChangeByOthers(t *testing.T) {

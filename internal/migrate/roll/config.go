@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
 // Config configures a roll. All interfaces but Handover and Watcher are required.

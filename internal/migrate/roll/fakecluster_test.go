@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 	"github.com/muster-dev/muster/internal/migrate/roll"
-	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
 // fakeCluster is a cluster in virtual time, with groups that behave as Auto Scaling groups do. It is the roll's

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
 // decision is what a roll does next.

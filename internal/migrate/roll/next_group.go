@@ -3,7 +3,7 @@ package roll
 import (
 	"slices"
 
-	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
 // groupScheduler is the part of a [scheduler] for one group.

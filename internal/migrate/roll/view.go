@@ -3,7 +3,7 @@ package roll
 import (
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
 // status is an instance's state in the roll.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
 // Control holds the operators' requests to a run, whether or not it is in progress. A run reads it between actions.

@@ -13,10 +13,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/etcdpin"
-	"github.com/muster-dev/muster/internal/migrate/imagepin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/specchange"
+	"github.com/muster-dev/muster/internal/migrate/plan/etcdpin"
+	"github.com/muster-dev/muster/internal/migrate/plan/imagepin"
+	"github.com/muster-dev/muster/internal/migrate/plan/specchange"
 )
 
 // Edits are what a migration will change in the spec.

@@ -26,7 +26,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/etcdpin"
+	"github.com/muster-dev/muster/internal/migrate/plan/etcdpin"
 )
 
 // Guard guards the etcd clusters of one Kubernetes cluster.

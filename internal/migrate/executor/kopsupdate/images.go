@@ -10,7 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/imagepin"
+	"github.com/muster-dev/muster/internal/migrate/plan/imagepin"
 )
 
 // withPinnedImages calls update while each instance group's spec has the AMI of its launch template; see package imagepin. It also

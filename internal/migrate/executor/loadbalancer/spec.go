@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
-	"github.com/muster-dev/muster/internal/migrate/specchange"
+	"github.com/muster-dev/muster/internal/migrate/plan/specchange"
 )
 
 // EditSpec makes the changes of a step to the specs in the state store, with compare-and-swap.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/terraform"
+	"github.com/muster-dev/muster/internal/migrate/plan/terraform"
 )
 
 // Commands returns what the operator has to run for a step. They are this release's commands, whichever release made

@@ -7,7 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/terraform"
+	"github.com/muster-dev/muster/internal/migrate/plan/terraform"
 	"github.com/muster-dev/muster/internal/migrate/tool/tfbin"
 )
 

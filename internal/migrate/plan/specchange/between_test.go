@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/specchange"
+	"github.com/muster-dev/muster/internal/migrate/plan/specchange"
 )
 
 func TestTheEditsOfKopsReachACopyInGit(t *testing.T) {
