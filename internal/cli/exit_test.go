@@ -9,9 +9,9 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/lock"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 func TestEachKindOfErrorHasItsExitCode(t *testing.T) {

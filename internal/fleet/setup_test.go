@@ -13,10 +13,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/fleet/wave"
-	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/lock"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 // setup is a fleet with the waves a, bcd and efgh, in two stores, two clusters at once. Each takes three steps, and

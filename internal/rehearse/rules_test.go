@@ -8,8 +8,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab/fault"

@@ -15,7 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/fleet/web"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 const shownRows = `[...document.querySelectorAll('#clusters tbody tr')].filter(r => r.checkVisibility()).length`

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/rehearse/labexec"

@@ -22,10 +22,10 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/endpointcheck"
 	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/runner"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/shell"
 	"github.com/muster-dev/muster/internal/trial"
 )

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )

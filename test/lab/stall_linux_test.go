@@ -18,7 +18,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 	rehearsal "github.com/muster-dev/muster/internal/rehearse"
 	"github.com/muster-dev/muster/internal/rehearse/evidence"

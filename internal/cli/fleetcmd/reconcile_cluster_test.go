@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/fleet"
-	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/record/lock"
 )
 
 func TestALostLockDoesNotFailACluster(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/record/lock"
 )
 
 func TestALockIsLeftBehindOnlyByAProcessOfThisMachineThatIsNoMore(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 // localFlags are the flags that this user has given to one run on this machine. They are a file in the user's cache.

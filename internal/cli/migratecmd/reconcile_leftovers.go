@@ -15,8 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/etcdpin"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/runner"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // leftovers is what remains of gossip in the cluster's API after a migration. A run names it and does not delete it: nothing

@@ -11,8 +11,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/limit"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/runner"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func newReconcileLimit(s console.Streams) *cobra.Command {

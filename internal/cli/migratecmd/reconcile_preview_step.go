@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // Without -v a step lists no more than this many lines of one kind, and instances of one group.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 // printFacts prints what stands above the question whether a run shall go on. What speaks against that, or is urgent, comes last.

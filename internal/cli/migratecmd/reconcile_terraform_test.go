@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 func TestAResumeRunsTheSameTerraformAndAllowsNoChange(t *testing.T) {

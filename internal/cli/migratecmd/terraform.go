@@ -9,8 +9,8 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/terraform"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/runner"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // NewTerraform returns the muster terraform command, which prints a step's -target flags and checks saved plans.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 func TestAStepMayBeAppliedOnlyOnceTheRunHasBegunIt(t *testing.T) {

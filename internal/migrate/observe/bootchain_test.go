@@ -18,8 +18,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // Objects of a cluster of kOps 1.36, in the form of v1.36.2:tests/integration/update_cluster/minimal_gossip/data.

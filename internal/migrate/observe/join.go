@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // CheckNewNodesJoin is a run's check after an update: a new instance of every group would join, by the audit's chain from boot to node,

@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 // describeCluster describes the state in which a run that ends early leaves the cluster, one fact per line. It uses the

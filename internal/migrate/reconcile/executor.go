@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // Executor runs a plan's steps on one kind of cluster: the lab, one managed with kOps, or one managed by the operator's

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // forecast works out which instances the remaining steps replace. An executor knows only which are outdated now, and most

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/roll"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // checkAction runs the checks after an action: its own, then API availability, then the operator's custom ones. It returns the result of the

@@ -3,7 +3,7 @@ package reconcile
 import (
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/tool/redact"
 )

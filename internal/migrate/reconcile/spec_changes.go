@@ -1,7 +1,7 @@
 package reconcile
 
 import (
-	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/shell"
 )
 

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 func TestAStepGateStopsTheRunButNeitherAnAbortNorARollback(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/tool/redact"
 	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )

@@ -3,7 +3,7 @@ package reconcile
 import (
 	"context"
 
-	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // Validator is an [Executor] whose rolls validate the cluster.

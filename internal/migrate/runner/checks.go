@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // A Way is one trait of the way into a run. Each run has one of the first four, one of the next three, and any of the rest.

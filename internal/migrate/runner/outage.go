@@ -6,8 +6,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // RefreshOutage replaces what the journal says about the successors by what the cloud shows now. It returns nil if the outage has

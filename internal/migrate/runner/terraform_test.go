@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 func checkInputError(t *testing.T, name string, err error, want string) {

@@ -3,7 +3,7 @@ package evidence
 import (
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 func TestCombine(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // ErrKilled is returned by every operation of a killed process.

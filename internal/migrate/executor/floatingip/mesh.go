@@ -18,7 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/portforward"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // Mesh reads the cluster's gossip mesh.

@@ -33,7 +33,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/show/explain"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 	"github.com/muster-dev/muster/internal/testing/cloudtest"

@@ -8,9 +8,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 // useDebian11 gives every instance group an image whose cloud-init rewrites /etc/hosts.

@@ -15,8 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // Where `kops delete instance` replaces the nodes, the roll validates, waits and taints as it does on AWS.

@@ -17,10 +17,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/executor/dnscontroller"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 // runToEndOf carries out a new plan to None up to the end of one step, and gives kOps's channels time to apply what changed.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/shell"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // replaceInstances returns the actions of a step that replaces instances: one roll, preceded by refills and manual

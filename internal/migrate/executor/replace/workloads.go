@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/workload"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // newWatch returns what follows the pods that a roll evicts.

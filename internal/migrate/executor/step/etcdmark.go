@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 func (e *Env) etcdMark() Record {

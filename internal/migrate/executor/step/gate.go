@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // BoolGate returns a check that passes if check accepts a new snapshot of the cluster; unknown if observing fails.

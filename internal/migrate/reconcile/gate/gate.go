@@ -20,8 +20,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/tool/redact"
 	"github.com/muster-dev/muster/internal/migrate/tool/subprocess"
 )

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/tool/redact"
 )
 

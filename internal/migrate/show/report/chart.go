@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/show/page"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 )

@@ -7,7 +7,7 @@ import (
 	"unicode"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // Text renders the report for a terminal, with the verdict first. Control characters are removed, because evidence

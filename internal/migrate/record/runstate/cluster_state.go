@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // ClusterState is what a run knows about the health of a cluster that it leaves unfinished.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/record/lock"
 )
 
 func TestCheckFindsOutAtOnceThatTheLockIsLost(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
 // Watcher polls the run of a plan, reading each journal entry only once. It is not safe for concurrent use.
