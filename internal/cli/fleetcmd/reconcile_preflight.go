@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/preflight"
+	"github.com/muster-dev/muster/internal/migrate/observe/preflight"
 )
 
 // concurrentChecks bounds the clusters whose contexts are checked at a time.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
+	"github.com/muster-dev/muster/internal/migrate/observe/preflight"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )

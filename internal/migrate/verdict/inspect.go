@@ -15,8 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/preflight"
 	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
-	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/shell"
 )
 

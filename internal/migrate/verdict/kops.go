@@ -9,7 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/preflight"
+	"github.com/muster-dev/muster/internal/migrate/observe/preflight"
 	"github.com/muster-dev/muster/internal/migrate/tool/download"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 	"github.com/muster-dev/muster/internal/shell"

@@ -20,8 +20,8 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/preflight"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/shell"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/roll/health"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
 // pullPoll is the longest interval at which the pull of images is observed.

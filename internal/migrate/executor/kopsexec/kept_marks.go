@@ -18,10 +18,10 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
-	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
 
 // validationTimeout bounds the wait for the cluster before and after a node's pods are restarted.

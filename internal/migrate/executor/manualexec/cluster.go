@@ -18,11 +18,11 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
-	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
 
 // Cluster is a cluster in a cloud, and the plan that its operator applies.

@@ -19,7 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/roll/health"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
 // maxPageBytes bounds one page of a list.

@@ -37,7 +37,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/roll/health"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
 // Config configures a drain.

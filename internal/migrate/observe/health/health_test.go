@@ -6,7 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/muster-dev/muster/internal/migrate/roll/health"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
 // The cases follow kOps v1.36.2, pkg/validation/node_conditions.go.
