@@ -42,9 +42,9 @@ RACEFLAGS := -race -timeout 40m -shuffle=$(TEST_SEED) $(foreach p,github.com/aws
 test-engine: engine-migrations $(if $(RUN),,engine-race) #> whole migrations in virtual time, on fake clouds; the race detector
 engine-migrations: kops-sources
 	$(LESSGC) $(TIER) ./$(ENGINE) -- -timeout $(if $(FULL),4h,1h) -shuffle=$(TEST_SEED)
-	$(if $(RUN),,$(LESSGC) $(TIER) -full ./internal/migrate/roll -- -timeout 1h)
+	$(if $(RUN),,$(LESSGC) $(TIER) -full ./internal/migrate/engine/roll -- -timeout 1h)
 engine-race: kops-sources $(if $(FULL),moto)
-	$(RACE) $(call RACEPACKAGES,$(if $(FULL),internal,$(addprefix internal/,node gossip migrate/reconcile migrate/roll))) -- $(RACEFLAGS)
+	$(RACE) $(call RACEPACKAGES,$(if $(FULL),internal,$(addprefix internal/,node gossip migrate/engine/reconcile migrate/engine/roll))) -- $(RACEFLAGS)
 	$(if $(FULL),$(RACE) -tag race_sample -- $(RACEFLAGS))
 
 test-kops: build kubernetes kops samples $(if $(call in-full,test/terraform),opentofu) $(if $(call in-full,test/upgrade test/order),bin/kops-1.37)

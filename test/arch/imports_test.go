@@ -95,7 +95,7 @@ func TestEveryFolderHasImportRules(t *testing.T) {
 // The engine and the executors write the journal. Reports only read it.
 func TestTheEngineDoesNotImportReports(t *testing.T) {
 	eachImport(t, func(from, to string) {
-		engine := isBelow(from, "internal/migrate/reconcile") || isBelow(from, "internal/migrate/executor")
+		engine := isBelow(from, "internal/migrate/engine/reconcile") || isBelow(from, "internal/migrate/executor")
 		if engine && isBelow(to, "internal/migrate/show/report") {
 			t.Errorf("%s imports %s", from, to)
 		}

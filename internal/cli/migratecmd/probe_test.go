@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/migrate/probesource"
+	"github.com/muster-dev/muster/internal/migrate/engine/probesource"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 )
 

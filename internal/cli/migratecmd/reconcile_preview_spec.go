@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/specchange"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // addSpecDiffs sets the SpecDiff of each step that edits the spec. It skips labs (simulated clusters): they store none.

@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/release"
-	"github.com/muster-dev/muster/internal/migrate/probesource"
+	"github.com/muster-dev/muster/internal/migrate/engine/probesource"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"

@@ -4,9 +4,9 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/manualexec"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // The engine finds these interfaces by type assertion, so nothing else notices that one executor lacks a check.

@@ -18,8 +18,8 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll/handover"
 	"github.com/muster-dev/muster/internal/migrate/executor/probepod"
-	"github.com/muster-dev/muster/internal/migrate/roll/handover"
 )
 
 const (

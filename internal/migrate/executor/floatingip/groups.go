@@ -8,10 +8,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/kopshook"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // groupEdit changes the manifest of an instance group. It is idempotent.

@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/karpenter"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 )
 
 // kOps 1.36 generates an EC2NodeClass and a NodePool only for the instance groups that an update is limited to

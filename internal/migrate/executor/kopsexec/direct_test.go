@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/testing/iamtest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )

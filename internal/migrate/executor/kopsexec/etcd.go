@@ -4,13 +4,13 @@ import (
 	"context"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/terraform"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // pinEtcd makes each step that updates launch templates pin the version of etcd first, since kops replace may have removed the pin. It

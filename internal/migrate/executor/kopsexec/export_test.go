@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // AllChecks returns the checks of a step, including those of actions that have nothing to do now.

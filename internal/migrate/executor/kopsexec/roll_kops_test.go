@@ -14,9 +14,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
-	"github.com/muster-dev/muster/internal/migrate/roll/drain"
 )
 
 // Where `kops delete instance` replaces the nodes, the roll validates, waits and taints as it does on AWS.

@@ -10,10 +10,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/kopshook"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // setDNSType returns the step that sets spec.topology.dns.type in the cluster's spec, with compare-and-swap.

@@ -11,14 +11,14 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll/drain"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll/recovery"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll/workload"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
-	"github.com/muster-dev/muster/internal/migrate/roll"
-	"github.com/muster-dev/muster/internal/migrate/roll/drain"
-	"github.com/muster-dev/muster/internal/migrate/roll/recovery"
-	"github.com/muster-dev/muster/internal/migrate/roll/workload"
 	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 

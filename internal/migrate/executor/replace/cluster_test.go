@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll/workload"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/roll"
-	"github.com/muster-dev/muster/internal/migrate/roll/workload"
 	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )

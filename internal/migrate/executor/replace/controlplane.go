@@ -15,8 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
 // addControlPlaneState validates what only a control-plane node has: its static pods, its members of etcd, and its place behind

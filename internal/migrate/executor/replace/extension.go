@@ -3,9 +3,9 @@ package replace
 import (
 	"context"
 
+	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
 // An Extension adapts replacements to something that not every cluster has. Any of its functions may be nil.

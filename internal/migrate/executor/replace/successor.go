@@ -9,9 +9,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/executor/bootprobe"
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
-	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
 // successorProblem says why the next instance of a control-plane group that is still to be replaced could not boot or could get

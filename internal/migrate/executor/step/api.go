@@ -7,7 +7,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/muster-dev/muster/internal/migrate/roll/recovery"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll/recovery"
 )
 
 // readinessTimeout is longer than the API server's own for etcd, which is 2 s.

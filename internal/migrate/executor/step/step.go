@@ -12,8 +12,8 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // A Step is all that an executor knows about one step of a plan. The zero value does nothing.

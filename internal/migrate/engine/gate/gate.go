@@ -1,0 +1,169 @@
+// Package gate builds gates from what an operator already has: a command, a Prometheus
+// query. It only returns verdicts; package reconcile decides what they stop. A check
+// that cannot be made, or has no result, is unknown and never a pass.
+package gate
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/tool/redact"
+	"github.com/muster-dev/muster/internal/migrate/tool/subprocess"
+)
+
+const (
+	// defaultWithin is how long a gate may take to pass, checked at defaultEvery.
+	defaultWithin = 2 * time.Minute
+	defaultEvery  = 5 * time.Second
+	// checkTimeout bounds one check: a command that hangs is unknown.
+	checkTimeout = 30 * time.Second
+	// maxOutput bounds the output kept as evidence, in bytes.
+	maxOutput = 400
+	// maxBuffered bounds the output that is read. It is redacted before it is cut, since a cut could part a secret from its name.
+	maxBuffered = 16 << 10
+)
+
+// Exec parses a gate from NAME=COMMAND. The command is split at spaces, with quotes as
+// in a shell, and run without one in dir, or in the working directory if that is empty. Exit code 0
+// passes, 1 fails, and anything else is unknown.
+func Exec(text, dir string) (reconcile.Gate, error) {
+	name, command, ok := strings.Cut(text, "=")
+	if !ok || name == "" {
+		return reconcile.Gate{}, fmt.Errorf("%q; want NAME=COMMAND", redact.Text(text))
+	}
+	argv, err := splitWords(command)
+	if err != nil {
+		return reconcile.Gate{}, fmt.Errorf("check %s: %w", name, err)
+	}
+	if len(argv) == 0 {
+		return reconcile.Gate{}, fmt.Errorf("check %s: no command", name)
+	}
+	if program := argv[0]; dir != "" && filepath.Base(program) != program && !filepath.IsAbs(program) {
+		argv[0] = filepath.Join(dir, program)
+	}
+	if err := checkProgram(argv[0]); err != nil {
+		return reconcile.Gate{}, fmt.Errorf("check %s: %w", name, err)
+	}
+	return reconcile.Gate{Name: name, Within: defaultWithin, Every: defaultEvery, Check: func(ctx context.Context) (journal.Verdict, string) {
+		return runCommand(ctx, argv, dir)
+	}}, nil
+}
+
+// checkProgram refuses a program that is missing, or a script that an editor has saved in a form that the kernel cannot start.
+func checkProgram(name string) error {
+	path, err := exec.LookPath(name)
+	if err != nil || runtime.GOOS == "windows" {
+		return err
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil // a program can be executable without being readable
+	}
+	defer file.Close()
+	first, _ := bufio.NewReader(io.LimitReader(file, 256)).ReadString('\n') // the kernel reads no more
+	switch {
+	case strings.HasPrefix(first, "\xef\xbb\xbf"), strings.HasPrefix(first, "\xff\xfe"), strings.HasPrefix(first, "\xfe\xff"):
+		return fmt.Errorf("%s begins with a byte order mark; save it as UTF-8 without one", path)
+	case strings.HasPrefix(first, "#!") && strings.Contains(first, "\r"):
+		return fmt.Errorf("%s has Windows line ends (CRLF); save it with Unix line ends (LF)", path)
+	case !strings.HasPrefix(first, "#!") && !strings.ContainsRune(first, 0) && utf8.ValidString(first) && !strings.HasPrefix(first, "MZ"):
+		return fmt.Errorf("%s does not name its interpreter; begin it with a line such as #!/bin/sh", path)
+	}
+	return nil
+}
+
+// runCommand runs an operator's check: exit code 0 passes, 1 fails, anything else is unknown. The text is why.
+func runCommand(ctx context.Context, argv []string, dir string) (journal.Verdict, string) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	cmd := exec.Command(argv[0], argv[1:]...)
+	var out tailBuffer
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &out
+	err := subprocess.Run(ctx, cmd, time.Second)
+	var exit *exec.ExitError
+	switch {
+	case ctx.Err() != nil:
+		return journal.Unknown, appendRedactedOutput(fmt.Sprintf("the command did not finish within %s", humanize.Duration(checkTimeout)), out.last)
+	case err == nil:
+		return journal.Pass, appendRedactedOutput("exit code 0", out.last)
+	case errors.As(err, &exit) && exit.ExitCode() == 1:
+		return journal.Fail, appendRedactedOutput("exit code 1", out.last)
+	default:
+		return journal.Unknown, appendRedactedOutput(err.Error(), out.last)
+	}
+}
+
+// appendRedactedOutput returns what, followed by the end of a command's output on one line, without secrets.
+func appendRedactedOutput(what string, out []byte) string {
+	text := redact.Text(strings.TrimSpace(string(out)))
+	text = strings.ToValidUTF8(text[max(0, len(text)-maxOutput):], "?")
+	if text == "" {
+		return what
+	}
+	return what + ": " + strings.Join(strings.Fields(text), " ")
+}
+
+// tailBuffer keeps the end of what is written to it.
+type tailBuffer struct{ last []byte }
+
+func (t *tailBuffer) Write(p []byte) (int, error) {
+	t.last = append(t.last, p...)
+	if n := len(t.last) - maxBuffered; n > 0 {
+		t.last = bytes.Clone(t.last[n:])
+	}
+	return len(p), nil
+}
+
+// splitWords splits a command into words at spaces. Single or double quotes keep words
+// together; a backslash escapes the next character. Nothing is expanded.
+func splitWords(command string) (argv []string, err error) {
+	var word strings.Builder
+	inWord, escaped := false, false
+	quote := rune(0)
+	for _, r := range command {
+		switch {
+		case escaped:
+			word.WriteRune(r)
+			escaped = false
+		case r == '\\' && quote != '\'':
+			escaped, inWord = true, true
+		case quote != 0 && r == quote:
+			quote = 0
+		case quote != 0:
+			word.WriteRune(r)
+		case r == '\'' || r == '"':
+			quote, inWord = r, true
+		case unicode.IsSpace(r):
+			if inWord {
+				argv = append(argv, word.String())
+				word.Reset()
+				inWord = false
+			}
+		default:
+			word.WriteRune(r)
+			inWord = true
+		}
+	}
+	if quote != 0 || escaped {
+		return nil, fmt.Errorf("%q ends inside a quote", redact.Text(command))
+	}
+	if inWord {
+		argv = append(argv, word.String())
+	}
+	return argv, nil
+}
