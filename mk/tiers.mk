@@ -44,7 +44,7 @@ engine-migrations: kops-sources
 	$(LESSGC) $(TIER) ./$(ENGINE) -- -timeout $(if $(FULL),4h,1h) -shuffle=$(TEST_SEED)
 	$(if $(RUN),,$(LESSGC) $(TIER) -full ./internal/migrate/engine/roll -- -timeout 1h)
 engine-race: kops-sources $(if $(FULL),moto)
-	$(RACE) $(call RACEPACKAGES,$(if $(FULL),internal,$(addprefix internal/,node gossip migrate/engine/reconcile migrate/engine/roll))) -- $(RACEFLAGS)
+	$(RACE) $(call RACEPACKAGES,$(if $(FULL),internal,$(addprefix internal/,node gossip migrate/engine))) -- $(RACEFLAGS)
 	$(if $(FULL),$(RACE) -tag race_sample -- $(RACEFLAGS))
 
 test-kops: build kubernetes kops samples $(if $(call in-full,test/terraform),opentofu) $(if $(call in-full,test/upgrade test/order),bin/kops-1.37)

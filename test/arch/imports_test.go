@@ -2,6 +2,7 @@ package arch
 
 import (
 	"go/ast"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -92,45 +93,53 @@ func TestEveryFolderHasImportRules(t *testing.T) {
 	}
 }
 
-// The engine and the executors write the journal. Reports only read it.
-func TestTheEngineDoesNotImportReports(t *testing.T) {
-	eachImport(t, func(from, to string) {
-		engine := isBelow(from, "internal/migrate/engine/reconcile") || isBelow(from, "internal/migrate/executor")
-		if engine && isBelow(to, "internal/migrate/show/report") {
-			t.Errorf("%s imports %s", from, to)
-		}
-	})
-}
-
 func TestWhatOnlyReadsARunDoesNotImportTheEngine(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-C", "../..", "-deps", "./internal/migrate/observe/...", "./internal/migrate/show/report", "./internal/fleet/...").Output()
-	if err != nil || !strings.Contains(string(out), "/migrate/runstate\n") || strings.Contains(string(out), "/migrate/reconcile\n") {
+	if err != nil || !strings.Contains(string(out), "/migrate/record/runstate\n") || strings.Contains(string(out), "/migrate/engine/reconcile\n") {
 		t.Errorf("observe, report and fleet should depend on runstate, and not on reconcile: %v\n%s", err, out)
 	}
 }
 
-func TestTheFoldersOfMigrateHaveNoImportCycle(t *testing.T) {
+// migrateFolders are the folders of internal/migrate. Each may import only those after it.
+var migrateFolders = []string{"show", "runner", "executor", "engine", "verdict", "change", "observe", "record", "plan", "tool"}
+
+func TestTheFoldersOfMigrateImportDownwards(t *testing.T) {
 	const migrate = "internal/migrate"
-	imports := map[string][]string{}
+	rank := func(pkg string) int { return slices.Index(migrateFolders, folderBelow(migrate, pkg)) }
+
+	seen := map[string]bool{}
 	eachImport(t, func(importer, imported string) {
-		from, to := folderBelow(migrate, importer), folderBelow(migrate, imported)
-		if isBelow(importer, migrate) && isBelow(imported, migrate) && from != to && !slices.Contains(imports[from], to) {
-			imports[from] = append(imports[from], to)
+		if !isBelow(imported, migrate) {
+			return
+		}
+		seen[folderBelow(migrate, imported)] = true
+		if isBelow(importer, migrate) && rank(imported) < rank(importer) {
+			t.Errorf("%s imports %s, which is above it in %v", importer, imported, migrateFolders)
 		}
 	})
-	if len(imports) == 0 {
-		t.Fatal("found no imports between the folders of " + migrate)
+
+	if got := slices.Sorted(maps.Keys(seen)); !slices.Equal(got, slices.Sorted(slices.Values(migrateFolders))) {
+		t.Errorf("%s has the folders %v, want %v: put a package into the folder of its question (ARCHITECTURE.md)", migrate, got, migrateFolders)
 	}
-	var follow func(path []string)
-	follow = func(path []string) {
-		for _, next := range imports[path[len(path)-1]] {
-			if slices.Contains(path, next) {
-				t.Fatalf("import cycle: %s -> %s", strings.Join(path, " -> "), next)
-			}
-			follow(append(path, next))
+}
+
+func TestArchitectureShowsTheFoldersOfMigrateInOrder(t *testing.T) {
+	page, err := os.ReadFile("../../ARCHITECTURE.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	_, table, _ := strings.Cut(string(page), "| folder | its question |")
+	table, _, _ = strings.Cut(table, "\n\n")
+	var shown []string
+	for line := range strings.Lines(table) {
+		if row, isFolder := strings.CutPrefix(line, "| `"); isFolder {
+			name, _, _ := strings.Cut(row, "`")
+			shown = append(shown, name)
 		}
 	}
-	for folder := range imports {
-		follow([]string{folder})
+
+	if !slices.Equal(shown, migrateFolders) {
+		t.Errorf("ARCHITECTURE.md shows %v, want %v", shown, migrateFolders)
 	}
 }
