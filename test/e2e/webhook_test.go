@@ -50,9 +50,8 @@ func migrateWithAWebhook(c *cluster) {
 	c.logf("the new API server has answered from %s, and through the load balancer from %s", c.clock(returned), c.clock(returnedForClients))
 	c.figure("balancer-after", "%.0fs", returnedForClients.Sub(returned).Seconds())
 
-	// The API has returned when clients reach it, as in the downtime that Muster announces.
-	c.wantPodsCreatedSoon(metav1.NamespaceSystem, exempted, returnedForClients)
-	c.wantPodsCreatedSoon(metav1.NamespaceDefault, covered, returnedForClients)
+	c.wantPodsCreatedSoon(metav1.NamespaceSystem, exempted, returned)
+	c.wantPodsCreatedSoon(metav1.NamespaceDefault, covered, returned)
 	c.must(c.checkWebhookDecides())
 	c.wantMigrated()
 }
