@@ -201,7 +201,7 @@ func (s *setup) migrateWithAddonEdits(edits []addonEdit) {
 		switch {
 		case len(e.named) > 0 && !named, e.fixed != (adviceOf(finding) == fixedByEdit):
 			s.Errorf("%s: want a finding with %q, and with a kops edit: %t; got %q", e.object, e.named, e.fixed, finding)
-		case accepted == survives && !e.byController && (!isDeleted || e.named != nil):
+		case accepted == survives && !e.byController && (!isDeleted || len(e.named) > 0):
 			s.Errorf("%s, %s: it was accepted: %t; it survives: %t", e.object, e.command, accepted, survives)
 		}
 		fmt.Printf("edit | %s | %s | %s | named: %t | fixed: %t | survives: %t\n", s.Name(), e.object, e.holds, named, named && !accepted, survives)
