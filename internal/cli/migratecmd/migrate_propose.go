@@ -11,12 +11,9 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
-	"github.com/muster-dev/muster/internal/cli/question"
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/runner"
@@ -88,20 +85,6 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 	return m.proceed(ctx, r, r.ConsentTo(d.Preview))
 }
 
-// endDryRun prints the last line of a dry run without blockers. Its credentials may lack what a drain needs, or what the audit reads.
-func (m *migration) endDryRun(file plan.File, deniedAccess, deniedReads []string) {
-	verdict, with := "Ready", ""
-	if len(deniedAccess) > 0 {
-		verdict, with = "Not ready: "+describeDenied(deniedAccess), " with an admin's credentials"
-	} else if len(deniedReads) > 0 {
-		verdict, with = "No blockers found, but some checks could not run", " with credentials that allow them"
-		for _, what := range deniedReads {
-			console.PrintAdvice(m.s.Out, m.s.Width(), "unknown", what)
-		}
-	}
-	fmt.Fprintf(m.s.Out, "%s. %s To start%s: %s\n", verdict, nothingChanged, with, m.startCommand(file))
-}
-
 // printProposal prints the details first, so that the plan and its cautions are on the screen with the question.
 func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) {
 	d, file, width := p.preview, p.preview.cfg.Plan, m.s.Width()
@@ -147,34 +130,4 @@ func (m *migration) cautionsOfThisCall(p proposal) (all []caution) {
 		all = append(all, cautionAboutDecisions(p.account))
 	}
 	return all
-}
-
-// usesTerraformOutsideAWS reports whether a migration is of the one kind that no test runs with the real kOps.
-func usesTerraformOutsideAWS(p plan.Problem) bool {
-	return p.Cloud != cluster.AWS && p.Via != plan.Kops
-}
-
-// askDespiteUntestedCloud reports whether the operator goes on, where no test runs the real kOps.
-func (m *migration) askDespiteUntestedCloud(ctx context.Context, p plan.Problem) (agreed bool, err error) {
-	if !usesTerraformOutsideAWS(p) {
-		return true, nil
-	}
-	if agreed, err = question.Confirm(ctx, m.s, fmt.Sprintf("Migrate although Muster has never run with the real kOps and Terraform on %s?", p.Cloud)); !agreed && err == nil {
-		fmt.Fprintln(m.s.Out, nothingChanged)
-	}
-	return agreed, err
-}
-
-// askForName reports whether the operator has typed the cluster's name to do something, such as "start".
-func askForName(ctx context.Context, s console.Streams, name, action string) (agreed bool, err error) {
-	switch answer, _, err := question.Line(ctx, s, "Type the cluster's name to "+action+":"); {
-	case err != nil:
-		return false, err
-	case answer == "":
-		fmt.Fprintln(s.Out, nothingChanged)
-		return false, nil
-	case answer != name:
-		return false, console.Usagef("%q is not %s; nothing was changed", humanize.Short(answer), name)
-	}
-	return true, nil
 }
