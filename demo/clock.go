@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cli"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/show/keyboard"
 )
 
 // A clock ties simulated time to real time. Simulated time is that of a [synctest] bubble: it advances only while every goroutine in
@@ -76,6 +78,9 @@ func (c *clock) forwardInterrupts(exit func(code int)) {
 		select {
 		case c.interrupts <- struct{}{}:
 		case <-time.After(time.Second):
+			if console.IsTerminal(os.Stderr) {
+				fmt.Fprint(os.Stderr, keyboard.StopMarkingPastes)
+			}
 			fmt.Fprintln(os.Stderr)
 			exit(cli.ExitInterrupted)
 		}

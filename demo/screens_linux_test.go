@@ -45,7 +45,7 @@ func rowsBefore(term *ptytest.Session, prefix string) []string {
 }
 
 const (
-	toStart        = `^Type the cluster's name to start:`
+	toStart        = `^Type the cluster's name to start, or "no" to cancel:`
 	aboutAChange   = `^What shall Muster do`
 	aboutAWorkload = `^How shall the run go on\? \[retry/ignore/stop\]`
 	whichCommand   = `^Which command`
@@ -53,7 +53,7 @@ const (
 
 // The user migrates the workers, rolls back, and then migrates the whole cluster.
 func TestTheDemoInATerminal(t *testing.T) {
-	const rollBack = `^Type the cluster's name to roll back:`
+	const rollBack = `^Type the cluster's name to roll back, or "no" to cancel:`
 	t.Parallel()
 	term := ptytest.Start(t, demo(t, "healthy"))
 
@@ -63,7 +63,7 @@ func TestTheDemoInATerminal(t *testing.T) {
 		wantInOrder(t, term.String()[strings.LastIndex(term.String(), "QUESTION 1 OF 1"):], "MaxSize: 3 -> 2", "keep", "--set spec.maxSize=3", "change", "stop")
 		term.Type(answer + "\n")
 		if answer != "stop" {
-			term.Answer(toStart, "")
+			term.Answer(toStart, "no")
 		}
 		term.Answer(whichCommand, "migrate")
 	}
@@ -78,11 +78,10 @@ func TestTheDemoInATerminal(t *testing.T) {
 	wantOnScreen(t, term.Lines(), `^Both workloads have their pods, as before the run`, `Kept in the spec.*spec\.maxSize`, `/later\]$`)
 	term.Type("later\n")
 
-	for answer, result := range map[string]string{"": `^Nothing was changed\.`, "yes": `"yes" is not ` + clusterName} {
-		term.Answer(whichCommand, "rollback")
-		term.Answer(rollBack, answer)
-		term.Expect(result)
-	}
+	term.Answer(whichCommand, "rollback")
+	term.Answer(rollBack, "no")
+	term.Expect(`^Nothing was changed\.`)
+
 	term.Answer(whichCommand, "rollback")
 	term.Expect(rollBack)
 	wantOnScreen(t, term.Lines(), `^The rollback returns `+clusterName, `3 nodes replaced`, rollBack)

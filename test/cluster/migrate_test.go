@@ -103,12 +103,15 @@ func TestMigrateInAPipeline(t *testing.T) {
 func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	s := newMigrateSetup(t, "gossip-1.35")
 	before := instances(s.observe().Cloud)
-	for answer, code := range map[string]int{ptytest.CtrlD: 0, "yes\n": 2} {
+	for _, answer := range []string{ptytest.CtrlD, "no\n"} {
 		term := s.inTerminal("migrate")
 		term.Expect("^Type the cluster's name")
 		wantOneScreen(t, term.Lines(), "BEFORE YOU START", "etcd backup", "Every pod restarts")
+		term.Type("yes\n")
+		term.Expect(`^"yes" is not ` + s.name)
+		term.Expect("^Type the cluster's name")
 		term.Type(answer)
-		term.WantExit(code)
+		term.WantExit(0)
 	}
 	s.do(2, "status") // there is no run
 	first := s.do(0, "migrate")
@@ -121,7 +124,7 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	term.WantExit(130)
 	term = s.inTerminal("migrate")
 	term.Answer(`^Continue\?`, "rollback")
-	term.Answer(`^Type the cluster's name to roll back:`, s.name)
+	term.Answer(`^Type the cluster's name to roll back`, s.name)
 	term.Expect(`^Rolled back\.`)
 	term.WantExit(0)
 	s.do(0, "audit", "cluster", "--fail-on", "blocker")
@@ -192,7 +195,7 @@ func TestMigrateAsksWhereThereIsAChoice(t *testing.T) {
 		}
 		term := s.inTerminal("migrate", "--dry-run")
 		term.Answer(`^Which tool`, "terraform")
-		term.Answer(`^Which directory`, ".")
+		term.Answer(`^Type the directory`, ".")
 		for strings.HasPrefix(term.Expect(`^Shall Muster run|--via terraform`), "Shall") { // once for each binary in PATH
 			term.Type("no\n")
 		}

@@ -52,7 +52,7 @@ func TestALabelAndATaintThatWereSetByHandAreKept(t *testing.T) {
 	if regexp.MustCompile(`MU705|MU751|Node(Label|Taint)/|Let the update`).MatchString(term.String()) {
 		t.Errorf("Muster warns of its own edit, or asks as it does about an update:\n%s", term)
 	}
-	term.Type("\n")
+	term.Type("no\n")
 	term.WantExit(0)
 
 	refusal := s.migrateCommand(4, "--yes")

@@ -94,7 +94,7 @@ func migrateOnTwoMachines(c *cluster) {
 
 // The scenarios know only these words of muster migrate's screens.
 const (
-	namePrompt       = "name to start:"
+	namePrompt       = `name to start, or "no" to cancel:`
 	approvalEnd      = "/later]"
 	lastScreenTitle  = "Done:"
 	downloadQuestion = `^Download from .*\[yes/no\]$`

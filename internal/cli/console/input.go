@@ -59,9 +59,9 @@ func InputName(file string) string {
 	return file
 }
 
-// ReadLine reads up to and with a line feed, one byte at a time: what follows is for
+// readLine reads up to and with a line feed, one byte at a time: what follows is for
 // another reader.
-func ReadLine(ctx context.Context, in io.Reader) (string, error) {
+func readLine(ctx context.Context, in io.Reader) (string, error) {
 	return readOrCancel(ctx, func() (string, error) {
 		var line []byte
 		for b := make([]byte, 1); !bytes.HasSuffix(line, []byte("\n")); {

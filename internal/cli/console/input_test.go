@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func TestALineIsReadAndNoByteMore(t *testing.T) {
+func TestAQuestionReadsOneLineOfAPipeAndNoByteMore(t *testing.T) {
 	in := strings.NewReader("yes\nno\n")
-	line, err := ReadLine(t.Context(), iotest.HalfReader(in))
+	line, err := Streams{In: iotest.HalfReader(in), Err: io.Discard}.Ask(t.Context(), "Continue?")
 	if err != nil {
 		t.Fatal(err)
 	}

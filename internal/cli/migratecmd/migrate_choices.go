@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
@@ -95,13 +96,16 @@ func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error
 
 // chooseWorkspace asks where the Terraform configuration is, and who applies it.
 func (m *migration) chooseWorkspace(ctx context.Context, c cluster.Cloud) error {
-	dir, _, err := question.Line(ctx, m.s, "Which directory has kOps's kubernetes.tf?")
-	if err != nil {
-		return err
+	dir, given, err := question.Until(ctx, m.s, "Type the directory of kOps's kubernetes.tf", func(dir string) string {
+		if _, err := os.Stat(filepath.Join(dir, "kubernetes.tf")); err != nil {
+			return fmt.Sprintf("There is no kubernetes.tf in %q. Muster needs the directory that kOps writes to with --target=terraform (its --out).", humanize.Short(dir))
+		}
+		return ""
+	})
+	if !given {
+		return cmp.Or[error](err, console.Usagef("no directory was named; nothing was changed"))
 	}
-	if _, err := os.Stat(filepath.Join(dir, "kubernetes.tf")); dir == "" || err != nil {
-		return console.Usagef("no kubernetes.tf in %q; name the directory that kops update cluster --target=terraform writes to (its --out)", dir)
-	}
+
 	m.answers.targetDir = dir
 	if err := m.flags.choose("target-dir", dir); err != nil {
 		return err

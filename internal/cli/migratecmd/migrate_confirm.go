@@ -43,14 +43,15 @@ func (m *migration) askDespiteUntestedCloud(ctx context.Context, p plan.Problem)
 
 // askForName reports whether the operator has typed the cluster's name to do something, such as "start".
 func askForName(ctx context.Context, s console.Streams, name, action string) (agreed bool, err error) {
-	switch answer, _, err := question.Line(ctx, s, "Type the cluster's name to "+action+":"); {
-	case err != nil:
-		return false, err
-	case answer == "":
+	_, agreed, err = question.Until(ctx, s, "Type the cluster's name to "+action, func(answer string) string {
+		if answer != name {
+			return fmt.Sprintf("%q is not %s.", humanize.Short(answer), name)
+		}
+		return ""
+	})
+	if !agreed && err == nil {
 		fmt.Fprintln(s.Out, nothingChanged)
-		return false, nil
-	case answer != name:
-		return false, console.Usagef("%q is not %s; nothing was changed", humanize.Short(answer), name)
 	}
-	return true, nil
+
+	return agreed, err
 }

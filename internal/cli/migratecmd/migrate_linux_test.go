@@ -30,8 +30,7 @@ func TestApproveAsksAboutAMissingBackupOnlyIfItsOutputIsOnTheTerminal(t *testing
 	t.Setenv("TERM", "xterm")
 	for _, redirected := range []bool{false, true} {
 		r := newStoredRun(t, plan.Planned{ID: plan.StepRollControlPlane, NeedsApproval: true})
-		user, tty := ptytest.Open(t, 80)
-		fmt.Fprintln(user, "no")
+		term, tty := ptytest.Attach(t)
 		s := console.Streams{In: tty, Out: tty, Err: tty}
 		if redirected {
 			s.Out = io.Discard
@@ -39,7 +38,12 @@ func TestApproveAsksAboutAMissingBackupOnlyIfItsOutputIsOnTheTerminal(t *testing
 		cmd := NewReconcile(s)
 		cmd.SilenceErrors, cmd.SilenceUsage = true, true
 		cmd.SetArgs([]string{"approve", "atlas.k8s.local", "--state", r.state, "--step", "1"})
-		if err := cmd.ExecuteContext(t.Context()); (err == nil) != redirected {
+		ended := make(chan error, 1)
+		go func() { ended <- cmd.ExecuteContext(t.Context()) }()
+		if !redirected {
+			term.Answer(`^Replace the control plane without a backup`, "no")
+		}
+		if err := <-ended; (err == nil) != redirected {
 			t.Errorf("redirected: %t; the answer no gives %v", redirected, err)
 		}
 	}

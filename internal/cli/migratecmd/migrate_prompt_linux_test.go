@@ -52,7 +52,7 @@ func showPrompt(t *testing.T, p proposal, warnings ...string) (screen, above str
 	m.s = console.Streams{In: strings.NewReader(""), Out: console.Messages(tty), Err: console.Messages(tty)}
 	m.warnings = warnings
 	m.printProposal(t.Context(), m.s.Out, p)
-	fmt.Fprint(tty, "Type the cluster's name to start:")
+	fmt.Fprint(tty, `Type the cluster's name to start, or "no" to cancel:`)
 	tty.Close()
 	reading.Wait()
 	t.Log("\n" + shown.String())

@@ -165,8 +165,7 @@ func Confirm(ctx context.Context, s console.Streams, yes bool) (bool, error) {
 		return true, nil
 	}
 	if in, ok := s.In.(*os.File); ok && console.IsTerminal(in) {
-		fmt.Fprint(s.Err, "write this? [y/N] ")
-		line, err := console.ReadLine(ctx, in)
+		line, err := s.AskToType(ctx, "write this? [y/N]")
 		if ctx.Err() != nil {
 			fmt.Fprintln(s.Err, "\nnothing written")
 			return false, ctx.Err()

@@ -12,6 +12,7 @@ type screen struct {
 	rows        [][]Cell
 	row, column int
 	style       string
+	marksPastes bool   // xterm's bracketed paste mode is on
 	beforeUp    func() // if set, is called before the cursor moves up to redraw
 	rest        []byte // an incomplete character or control sequence
 }
@@ -53,6 +54,10 @@ func (s *screen) control(parameters string, final byte) {
 	switch final {
 	case 'm':
 		s.style = strings.TrimPrefix(parameters, "0")
+	case 'h', 'l': // set or reset a mode
+		if parameters == "?2004" {
+			s.marksPastes = final == 'h'
+		}
 	case 'A': // cursor up
 		if s.beforeUp != nil {
 			s.beforeUp()

@@ -2,10 +2,11 @@ package live
 
 import (
 	"context"
-	"io"
+	"errors"
 	"time"
 
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/show/keyboard"
 )
 
 // Key is a key that does something during a run.
@@ -27,21 +28,27 @@ const (
 	emptyReadDelay = 100 * time.Millisecond
 )
 
-// readKeys handles keys until ctx ends. Reads of the terminal do not wait; see rawMode.
-func (v *View) readKeys(ctx context.Context, in io.Reader) {
-	var b [1]byte
+// ignoredPaste also explains to somebody who has typed quickly why nothing has happened.
+const ignoredPaste = "Muster has ignored several keys at once, such as pasted text."
+
+// readKeys handles keys until ctx ends. A paste that has begun by then is read to its end, so that its rest reaches neither the next
+// question nor the shell.
+func (v *View) readKeys(ctx context.Context, readKey func() (rune, error)) {
 	for ctx.Err() == nil {
-		n, err := in.Read(b[:])
-		if err != nil && err != io.EOF {
+		key, err := readKey()
+		switch {
+		case ctx.Err() != nil:
+		case errors.Is(err, keyboard.ErrPasted), errors.Is(err, keyboard.ErrEndless):
+			v.updateModelAndRedraw(func(m *model) { m.keyResult, m.unconfirmed = ignoredPaste, nil })
+		case err != nil:
 			return
-		}
-		if n > 0 {
-			v.handleKey(ctx, rune(b[0]))
-			continue
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(emptyReadDelay):
+		case key != 0:
+			v.handleKey(ctx, key)
+		default:
+			select {
+			case <-ctx.Done():
+			case <-time.After(emptyReadDelay):
+			}
 		}
 	}
 }

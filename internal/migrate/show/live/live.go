@@ -10,6 +10,7 @@
 //   - No line is wider than the terminal, and no text shown can send it control sequences.
 //   - From 40 columns on, nothing is cut off: text is wrapped between words and figures.
 //   - The terminal is in its previous state when Run returns.
+//   - A key acts only if it was pressed by itself during Run. Pasted text does nothing.
 package live
 
 import (
@@ -28,6 +29,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
+	"github.com/muster-dev/muster/internal/migrate/show/keyboard"
 	"github.com/muster-dev/muster/internal/migrate/show/report"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
@@ -97,10 +99,10 @@ func (v *View) Run(ctx context.Context) error {
 	}
 	var reading sync.WaitGroup
 	if v.cfg.In != nil && len(v.cfg.Keys) > 0 {
-		restore, err := rawMode(v.cfg.In)
+		keys, err := keyboard.Open(v.cfg.In)
 		if err == nil {
-			defer restore()
-			reading.Go(func() { v.readKeys(ctx, v.cfg.In) })
+			defer keys.Close()
+			reading.Go(func() { v.readKeys(ctx, keys.ReadKey) })
 		} else {
 			v.updateModelAndRedraw(func(m *model) { m.keys = nil })
 		}

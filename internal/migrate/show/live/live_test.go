@@ -3,7 +3,6 @@ package live
 import (
 	"bytes"
 	"context"
-	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -232,18 +231,18 @@ type hungUp struct {
 	stop  func()
 }
 
-func (h *hungUp) Read([]byte) (int, error) {
+func (h *hungUp) readKey() (rune, error) {
 	if h.reads++; h.reads == 1000 {
 		h.stop()
 	}
-	return 0, io.EOF
+	return 0, nil
 }
 
 func TestATerminalThatHungUpIsNotReadWithoutPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		start := time.Now()
-		New(Config{Out: &bytes.Buffer{}, Plan: planned()}).readKeys(ctx, &hungUp{stop: stop})
+		New(Config{Out: &bytes.Buffer{}, Plan: planned()}).readKeys(ctx, (&hungUp{stop: stop}).readKey)
 		if took := time.Since(start); took < 10*time.Second {
 			t.Errorf("1000 reads took %s, want a pause after each", took)
 		}

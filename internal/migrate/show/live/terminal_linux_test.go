@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/show/keyboard"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 	"github.com/muster-dev/muster/internal/testing/ptytest"
@@ -54,10 +55,23 @@ func TestKeysAreHandledAndTheTerminalIsRestored(t *testing.T) {
 			done := make(chan error, 1)
 			go func() { done <- v.Run(ctx) }()
 			tell(v, "draining i-2")
-			if _, err := io.WriteString(user, "xph"); err != nil {
-				t.Fatal(err)
+			await := func(want string) {
+				showed := func() bool {
+					mu.Lock()
+					defer mu.Unlock()
+					return strings.Contains(shown.String(), want)
+				}
+				for deadline := time.Now().Add(20 * time.Second); !showed(); time.Sleep(time.Millisecond) {
+					if time.Now().After(deadline) {
+						t.Fatalf("it did not show %q", want)
+					}
+				}
 			}
+			await("\x1b[?2004h") // from now on, keys count
 			for _, want := range []rune{'p', 'h'} {
+				if _, err := io.WriteString(user, string(want)); err != nil {
+					t.Fatal(err)
+				}
 				select {
 				case got := <-pressed:
 					if got != want {
@@ -78,19 +92,9 @@ func TestKeysAreHandledAndTheTerminalIsRestored(t *testing.T) {
 			if diff := cmp.Diff(before, after); diff != "" {
 				t.Errorf("the terminal is not as it was (-before +after):\n%s", diff)
 			}
-			// The reader may not have received everything yet.
-			for _, want := range []string{"Step 1 of 2: replace the workers", "h release"} {
-				showed := func() bool {
-					mu.Lock()
-					defer mu.Unlock()
-					return strings.Contains(shown.String(), want)
-				}
-				for deadline := time.Now().Add(20 * time.Second); !showed(); time.Sleep(time.Millisecond) {
-					if time.Now().After(deadline) {
-						t.Fatalf("it did not show %q", want)
-					}
-				}
-			}
+			await("Step 1 of 2: replace the workers")
+			await("h release")
+			await(keyboard.StopMarkingPastes)
 		})
 	}
 }
@@ -107,6 +111,7 @@ func show(t *testing.T, configure func(*Config)) (*View, *ptytest.Session) {
 	var running sync.WaitGroup
 	running.Go(func() { _ = v.Run(ctx) })
 	t.Cleanup(func() { cancel(); running.Wait() })
+	term.AwaitPasteMode()
 	return v, term
 }
 

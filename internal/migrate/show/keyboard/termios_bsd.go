@@ -1,6 +1,6 @@
 //go:build darwin || freebsd || netbsd || openbsd
 
-package live
+package keyboard
 
 import "golang.org/x/sys/unix"
 

@@ -1,4 +1,4 @@
-package live
+package keyboard
 
 import "golang.org/x/sys/unix"
 
