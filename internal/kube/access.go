@@ -9,46 +9,75 @@ import (
 	"net/http"
 )
 
-// maxReviewBytes bounds the response to an access review.
+// maxReviewBytes bounds the response to a review.
 const maxReviewBytes = 1 << 16
 
-// Access is a kind of request for a resource of the core API group, in all namespaces.
+// Access is a kind of request, as an authorizer sees it. It has either a Resource or a Path.
 type Access struct {
 	Verb        string `json:"verb"`
-	Resource    string `json:"resource"`
+	Group       string `json:"group,omitempty"`
+	Resource    string `json:"resource,omitempty"`
 	Subresource string `json:"subresource,omitempty"`
+	// Namespace and Name are empty for all namespaces, and for all objects.
+	Namespace string `json:"namespace,omitempty"`
+	Name      string `json:"name,omitempty"`
+	// Path is that of a URL that is no resource, such as /readyz.
+	Path string `json:"path,omitempty"`
 }
 
-// IsAllowed asks the API server whether the client's credentials allow a kind of request, as kubectl auth can-i does. The
-// SelfSubjectAccessReview is not stored, and every authenticated user may create one. There is no deadline but ctx's.
+// IsAllowed asks the API server whether the client's credentials allow a kind of request, as kubectl auth can-i does. There is no
+// deadline but ctx's.
 func (c *Client) IsAllowed(ctx context.Context, a Access) (bool, error) {
-	review, err := json.Marshal(map[string]any{
-		"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview", "spec": map[string]any{"resourceAttributes": a},
-	})
-	if err != nil {
-		return false, err
+	attributes := "resourceAttributes"
+	if a.Path != "" {
+		attributes = "nonResourceAttributes"
 	}
-	at := c.Base.JoinPath("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews")
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, at.String(), bytes.NewReader(review))
-	if err != nil {
-		return false, err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	body, err := send(c.http, req, maxReviewBytes, http.StatusCreated)
-	if err != nil {
-		return false, err
-	}
+
 	var answer struct {
 		Status struct {
 			Allowed, Denied bool
 			EvaluationError string
 		}
 	}
-	if err := json.Unmarshal(body, &answer); err != nil {
-		return false, fmt.Errorf("decode the API server's response: %w", err)
+	review := map[string]any{"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview", "spec": map[string]any{attributes: a}}
+	if err := c.review(ctx, "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", review, &answer); err != nil {
+		return false, err
 	}
+
 	if s := answer.Status; !s.Allowed && !s.Denied && s.EvaluationError != "" {
 		return false, errors.New(s.EvaluationError)
 	}
 	return answer.Status.Allowed, nil
+}
+
+// User asks the API server for the name of the client's user, as kubectl auth whoami does. There is no deadline but ctx's.
+func (c *Client) User(ctx context.Context) (string, error) {
+	var answer struct {
+		Status struct{ UserInfo struct{ Username string } }
+	}
+	review := map[string]any{"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}
+	err := c.review(ctx, "/apis/authentication.k8s.io/v1/selfsubjectreviews", review, &answer)
+	return answer.Status.UserInfo.Username, err
+}
+
+// review creates a review of the client's own user. It is not stored, and every authenticated user may create one.
+func (c *Client) review(ctx context.Context, path string, review, answer any) error {
+	data, err := json.Marshal(review)
+	if err != nil {
+		return err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.Base.JoinPath(path).String(), bytes.NewReader(data))
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Content-Type", "application/json")
+
+	body, err := send(c.http, req, maxReviewBytes, http.StatusCreated)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(body, answer); err != nil {
+		return fmt.Errorf("decode the API server's response: %w", err)
+	}
+	return nil
 }

@@ -29,6 +29,11 @@ func DryRunOfJSONPatch(path, manager string, operations any) DryRun {
 	return DryRun{path: path, contentType: "application/json-patch+json", manager: manager, body: operations}
 }
 
+// DryRunOfMergePatch returns the dry run of a JSON merge patch of the object at a path.
+func DryRunOfMergePatch(path, manager string, patch any) DryRun {
+	return DryRun{path: path, contentType: "application/merge-patch+json", manager: manager, body: patch}
+}
+
 // Send sends the dry run to the server at base, and decodes the resulting object into answer. A response that does not report success is
 // a *StatusError. There is no deadline but ctx's.
 func (d DryRun) Send(ctx context.Context, client *http.Client, base *url.URL, limit int64, answer any) error {

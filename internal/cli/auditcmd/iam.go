@@ -20,9 +20,9 @@ func NewIAM(s console.Streams) *cobra.Command {
 		Short: "Audit, compare and generate IAM policies",
 		Long: `Audit, compare and generate AWS IAM policies. Commands that read policy files work
 offline and need no credentials. A file contains one policy document, or the output of
-"aws iam get-role-policy".`,
+"aws iam get-role-policy". operator-roles prints Muster's Kubernetes roles.`,
 	}
-	cmd.AddCommand(newIAMProve(s), newIAMDiff(s), newIAMAudit(s), newIAMRender(s), newIAMOperator(s))
+	cmd.AddCommand(newIAMProve(s), newIAMDiff(s), newIAMAudit(s), newIAMRender(s), newIAMOperator(s), newIAMOperatorRoles(s))
 	return cmd
 }
 
