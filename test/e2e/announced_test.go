@@ -8,6 +8,10 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/test/e2e/machine"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // This file holds Muster to the downtime that its plan announces for the only control-plane node.
@@ -15,25 +19,90 @@ import (
 var (
 	announcedMinutes = regexp.MustCompile(`"cause": "single-control-plane-node",\s+"minutes": (\d+)`)
 	minutesByHand    = regexp.MustCompile(`about (\d+) min if you replace it yourself`)
+	recoveryMinutes  = regexp.MustCompile(`workers can be NotReady and Services fail until (\d+) min after the API is back`)
 )
 
-// readAnnouncement sets c.announced from the plan of the cluster's run. It returns false if Muster has not run.
+// readAnnouncement sets c.announced and c.announcedRecovery from the plan of the cluster's run. It returns false if Muster has not run.
 func (c *cluster) readAnnouncement() (hasRun bool) {
 	report, _ := c.command(muster, "report", "cluster", "--output=json").Output() // that of an unfinished run has an exit code of its own
-	pattern := announcedMinutes
+
 	if c.replacesByHand {
-		pattern = minutesByHand
+		c.announced = cmp.Or(findMinutes(minutesByHand, report), c.announced)
+		c.announcedRecovery = findMinutes(recoveryMinutes, report)
+	} else {
+		c.announced = cmp.Or(findMinutes(announcedMinutes, report), c.announced)
 	}
-	if match := pattern.FindSubmatch(report); match != nil {
-		minutes, err := strconv.Atoi(string(match[1]))
-		c.must(err)
-		c.announced = time.Duration(minutes) * time.Minute
-	}
+
 	return len(report) > 0
 }
 
-// A period is a time in which the scenario itself takes the API away.
+// findMinutes returns the minutes that a pattern's group matches, or 0.
+func findMinutes(pattern *regexp.Regexp, text []byte) time.Duration {
+	match := pattern.FindSubmatch(text)
+	if match == nil {
+		return 0
+	}
+
+	minutes, _ := strconv.Atoi(string(match[1])) // it has only digits
+	return time.Duration(minutes) * time.Minute
+}
+
+// A period is a span of time. The zero value includes nothing.
 type period struct{ from, to time.Time }
+
+// includes reports whether another period has ended, and lies within this one.
+func (p period) includes(other period) bool {
+	return !other.to.IsZero() && !other.from.Before(p.from) && !other.to.After(p.to)
+}
+
+// announcedUnreadiness returns the period of an operation in which the plan has announced that workers can be NotReady and Services fail.
+func (c *cluster) announcedUnreadiness(operation period) period {
+	terminated, found := lists.Find(c.network.Instances(), func(i *vpc.Instance) bool {
+		return i.Role == controlPlane && i.Terminated().After(operation.from)
+	})
+	if !found || c.announcedRecovery == 0 {
+		return period{}
+	}
+
+	var outages []outage
+	var notReady []period
+	for _, i := range c.network.Instances() {
+		if i.Role != worker {
+			continue
+		}
+		c.timeline.with(i, func(h *nodeHistory) {
+			outages = append(outages, summarize(h.samples[apiTarget], operation.from, cmp.Or(i.Terminated(), operation.to)).long...)
+			notReady = append(notReady, h.notReady...)
+		})
+	}
+
+	return unreadinessAround(terminated.Terminated(), outages, notReady, c.announcedRecovery)
+}
+
+// unreadinessAround returns the period from the start of the workers' outage that a termination belongs to, until some time after
+// the API was back. Services fail only because workers are NotReady, so the period is empty if none was.
+func unreadinessAround(termination time.Time, outages []outage, notReady []period, recovery time.Duration) period {
+	var down period
+	for _, o := range outages {
+		ended := o.began.Add(o.length)
+		if o.began.After(termination.Add(machine.ShutdownTimeout)) || ended.Before(termination) {
+			continue
+		}
+		if down.from.IsZero() || o.began.Before(down.from) {
+			down.from = o.began
+		}
+		if ended.After(down.to) {
+			down.to = ended
+		}
+	}
+
+	announced := period{down.from, down.to.Add(recovery)}
+	if !slices.ContainsFunc(notReady, announced.includes) {
+		return period{}
+	}
+
+	return announced
+}
 
 // disturb runs what takes the API away without Muster, or breaks a successor on purpose. Outages that meet it are not judged.
 func (c *cluster) disturb(do func()) {

@@ -53,6 +53,7 @@
 //   - terraform-driven: OpenTofu creates the cluster; gossip to None with --terraform, and kOps's rolling update. Afterwards tofu plan
 //     is empty. terraform-hybrid goes through hybrid.
 //   - terraform-printed: the same without --terraform. Every command that muster reconcile prints goes unchanged to bash -e.
+//     kops rolling-update replaces the control-plane node, so workers may be NotReady and requests fail, in the time that the plan announces.
 //   - terraform-rollback: a rollback after the canary, and then the applies that remove port 3988.
 //
 // The others have a light cluster:

@@ -200,8 +200,8 @@ func (c *cluster) timeUntil(from time.Time, check func() error) time.Duration {
 
 func (c *cluster) timesNotReady(i *vpc.Instance, since time.Time) (n int) {
 	c.timeline.with(i, func(h *nodeHistory) {
-		for _, at := range h.lostReady {
-			if at.After(since) {
+		for _, p := range h.notReady {
+			if p.from.After(since) {
 				n++
 			}
 		}

@@ -25,6 +25,8 @@ type measurement struct {
 	requests       int // to the workload
 	failedRequests int
 	notReady       int // times that a Node which was not being terminated stopped being Ready
+	// Those of the failed requests, and of those times, that the plan has announced.
+	announcedFailures, announcedNotReady int
 	// The longest time that a node was without the API.
 	workerOutage, controlPlaneOutage time.Duration
 	longOutages                      int // that exceed [cluster.allowedOutage]
@@ -44,6 +46,7 @@ func (c *cluster) measure(name string, operation func()) (m measurement) {
 	}
 	m.hadDeadAddress = c.aws != nil && c.aws.LastDeadAddress().After(from)
 	someRequestsFail := c.announced > 0 && c.controlPlaneNodes > 1
+	unreadiness := c.announcedUnreadiness(period{from, to})
 	for _, i := range c.network.Instances() {
 		end := cmp.Or(i.Terminated(), to)
 		if end.Before(from) {
@@ -71,10 +74,14 @@ func (c *cluster) measure(name string, operation func()) (m measurement) {
 			if len(web.failed) > 0 {
 				c.logf("%s: %d requests to the workload failed, the first at %s: %s", node, len(web.failed), c.clock(web.failed[0].began), web.failed[0].failure)
 			}
-			for _, at := range h.lostReady {
-				if at.After(from) && at.Before(end) {
+			for _, s := range web.failed {
+				m.announcedFailures += count(unreadiness.includes(period{s.began, s.began}))
+			}
+			for _, p := range h.notReady {
+				if p.from.After(from) && p.from.Before(end) {
 					m.notReady++
-					c.logf("%s was NotReady at %s", node, c.clock(at))
+					m.announcedNotReady += count(i.Role == worker && unreadiness.includes(p))
+					c.logf("%s was NotReady at %s", node, c.clock(p.from))
 				}
 			}
 		})
@@ -86,6 +93,10 @@ func (c *cluster) measure(name string, operation func()) (m measurement) {
 	c.figure(name+".worker-outage", "%.1fs", m.workerOutage.Seconds())
 	c.figure(name+".control-plane-outage", "%.1fs", m.controlPlaneOutage.Seconds())
 	c.figure(name+".write-outage", "%.1fs", c.ledger.longestGap(from, to).Seconds())
+	if c.announcedRecovery > 0 {
+		c.figure(name+".announced-failed-requests", "%d", m.announcedFailures)
+		c.figure(name+".announced-not-ready", "%d", m.announcedNotReady)
+	}
 	if someRequestsFail {
 		c.figure(name+".api-failing-for", "%.0fs", m.failingFor.Seconds())
 	}
@@ -142,8 +153,8 @@ func (c *cluster) wantUndisturbed(m measurement, controlPlaneNodes, workers int)
 	if want := controlPlaneNodes + workers; m.replaced != want {
 		c.Errorf("%d instances were replaced, want %d", m.replaced, want)
 	}
-	if m.failedRequests > 0 || m.requests == 0 {
-		c.Errorf("%d of %d requests to the workload failed", m.failedRequests, m.requests)
+	if m.failedRequests > m.announcedFailures || m.requests == 0 {
+		c.Errorf("%d of %d requests to the workload failed; the plan has announced %d of them", m.failedRequests, m.requests, m.announcedFailures)
 	}
 	if m.failingFor > c.announced {
 		c.Errorf("requests to the API failed until %.0f s after a control-plane instance was deleted; the plan has announced %v", m.failingFor.Seconds(), c.announced)
@@ -151,8 +162,8 @@ func (c *cluster) wantUndisturbed(m measurement, controlPlaneNodes, workers int)
 	if m.hadDeadAddress {
 		c.Errorf("at %s the API's name led to an address without a healthy target", c.clock(c.aws.LastDeadAddress()))
 	}
-	if m.notReady > 0 {
-		c.Errorf("Nodes that were not being replaced became NotReady %d times", m.notReady)
+	if m.notReady > m.announcedNotReady {
+		c.Errorf("Nodes that were not being replaced became NotReady %d times; the plan has announced %d of them", m.notReady, m.announcedNotReady)
 	}
 	if m.longOutages > 0 {
 		c.Errorf("%d times a node was without the API for more than %v beyond an etcd election or the announced time; the longest outage was %.1f s",

@@ -29,9 +29,9 @@ type sample struct {
 }
 
 type nodeHistory struct {
-	samples   map[string][]sample // by target, in the order in which they ended
-	isReady   bool
-	lostReady []time.Time
+	samples  map[string][]sample // by target, in the order in which they ended
+	isReady  bool
+	notReady []period // after it was first Ready; one that lasts has no end
 }
 
 // timeline is what the test has observed of each instance, by its own means and not by Muster's.
@@ -55,8 +55,12 @@ func (t *timeline) with(i *vpc.Instance, use func(*nodeHistory)) {
 
 func (t *timeline) recordReadiness(i *vpc.Instance, ready bool) (changed bool) {
 	t.with(i, func(h *nodeHistory) {
-		if changed, h.isReady = h.isReady != ready, ready; changed && !ready {
-			h.lostReady = append(h.lostReady, time.Now())
+		changed, h.isReady = h.isReady != ready, ready
+		switch {
+		case changed && !ready:
+			h.notReady = append(h.notReady, period{from: time.Now()})
+		case changed && len(h.notReady) > 0:
+			h.notReady[len(h.notReady)-1].to = time.Now()
 		}
 	})
 	return changed

@@ -60,9 +60,7 @@ func (p *Problem) controlPlaneReplacementDowntime() Downtime {
 	case p.LaunchesSuccessorFirst():
 		return p.handoverDowntime()
 	case p.controlPlaneNodeCount() == 1:
-		minutes := controlPlaneBootMinutes + p.healthCheckMinutes()
-		return Downtime{Cause: SingleControlPlaneNode, Minutes: minutes, Description: fmt.Sprintf(
-			"about %d min, while the only control-plane node is replaced; pods on workers keep running", minutes)}
+		return p.bootDowntime()
 	case p.Via == Lab:
 		return Downtime{}
 	case p.ClientsUseNodes, p.Endpoints == Addresses && !slices.ContainsFunc(p.Starts, hasLoadBalancer):
@@ -93,12 +91,28 @@ func (p *Problem) LaunchesSuccessorFirst() bool {
 func (p *Problem) handoverDowntime() Downtime {
 	usual, slow := outage.Expected()
 	d := Downtime{Cause: SingleControlPlaneNode, Minutes: int(math.Ceil(slow.Minutes()))}
-	d.Description = fmt.Sprintf("about %.0f to %d min, while the only control-plane node hands over to its successor", usual.Minutes(), d.Minutes)
+	d.Description = fmt.Sprintf("about %.0f to %d min, while the only control-plane node hands over to its successor; pods on workers keep running",
+		usual.Minutes(), d.Minutes)
 	if p.Via == Terraform {
-		d.Description += fmt.Sprintf(" (about %d min if you replace it yourself)", controlPlaneBootMinutes)
+		d.Description += fmt.Sprintf(". It is about %d min if you replace it yourself, and %s", controlPlaneBootMinutes, describeUnreadyWorkers())
 	}
-	d.Description += "; pods on workers keep running"
+
 	return d
+}
+
+// bootDowntime is that of the only control-plane node, if its successor is launched after it is gone.
+func (p *Problem) bootDowntime() Downtime {
+	d := Downtime{Cause: SingleControlPlaneNode, Minutes: controlPlaneBootMinutes + p.healthCheckMinutes()}
+	d.Description = fmt.Sprintf("about %d min, while the only control-plane node is replaced; pods on workers keep running", d.Minutes)
+	if p.Via != Lab {
+		d.Description += ", but " + describeUnreadyWorkers()
+	}
+
+	return d
+}
+
+func describeUnreadyWorkers() string {
+	return fmt.Sprintf("workers can be NotReady and Services fail until %.0f min after the API is back", outage.WorkersRecover.Minutes())
 }
 
 // announceDowntime returns a line for each step that causes downtime.

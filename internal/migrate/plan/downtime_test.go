@@ -52,3 +52,29 @@ func TestPlanAnnouncesUnavoidableDowntime(t *testing.T) {
 		})
 	}
 }
+
+func TestUnreadyWorkersAreAnnouncedUnlessTheSuccessorBootsFirst(t *testing.T) {
+	const unready = "workers can be NotReady and Services fail until 2 min after the API is back"
+
+	for _, tt := range []struct {
+		cloud cluster.Cloud
+		via   plan.Executor
+		nodes int
+		want  string // the end of the description; empty if it must not mention the workers
+	}{
+		{cluster.AWS, plan.Kops, 1, ""},
+		{cluster.AWS, plan.Lab, 1, ""},
+		{cluster.AWS, plan.Terraform, 3, ""},
+		{cluster.Hetzner, plan.Kops, 3, ""},
+		{cluster.AWS, plan.Terraform, 1, "about 5 min if you replace it yourself, and " + unready},
+		{cluster.Hetzner, plan.Kops, 1, "keep running, but " + unready},
+	} {
+		p := plan.Gossiping(tt.nodes, 4)
+		p.Cloud, p.Via = tt.cloud, tt.via
+
+		got := p.Downtime(plan.StepRollControlPlane).Description
+		if !strings.HasSuffix(got, tt.want) || strings.Contains(got, "NotReady") != (tt.want != "") {
+			t.Errorf("%+v: the plan announces %q", tt, got)
+		}
+	}
+}

@@ -62,3 +62,13 @@ func Due(launched, attached time.Time) time.Time {
 	etcd := attached.Add(etcdStart)
 	return etcd.Add(min(etcd.Sub(launched)*2/3, maxBackOff) + apiServerStart + healthChecks)
 }
+
+// WorkersRecover is how long after the API's return the workers can still be NotReady, and Services without their pods, if the old
+// instance was terminated before its successor was launched. That is what kops rolling-update does
+// (v1.36.2:pkg/instancegroups/instancegroups.go, drainTerminateAndWait).
+//
+// The successor's kube-controller-manager then runs before the load balancer sends the workers to it. After 50 s without a heartbeat
+// it marks each worker and its pods as not ready (Kubernetes, pkg/controller/nodelifecycle). A kubelet corrects its pods within 10 s of
+// watching them again (pkg/kubelet/status), for which its back-off is up to a minute (client-go v0.34.3:tools/cache/reflector.go:283).
+// The sum is rounded up.
+const WorkersRecover = 2 * time.Minute
