@@ -18,6 +18,7 @@ builds:
     ldflags:
       - &ldflags -s -w -X github.com/muster-dev/muster/internal/node/daemon.version=v{{ .Version }}
       - -X github.com/muster-dev/muster/internal/cli/release.checksums={{ .Env.DIST_CHECKSUMS }}
+      - -X github.com/muster-dev/muster/internal/migrate/show/tested.commitEpoch={{ .Env.DIST_TAG_EPOCH }}
   - &node
     id: muster-agent
     main: ./cmd/muster-agent

@@ -13,6 +13,7 @@ DIST_WORK := bin/_dist
 DIST_TAG = $(filter-out %-dirty,$(shell git describe --tags --exact-match --match 'v[0-9]*' --dirty 2>/dev/null))
 DIST_VERSION = $(patsubst v%,%,$(or $(VERSION),$(DIST_TAG),0.0.0-snapshot.g$(shell git rev-parse HEAD | cut -c 1-12)))
 DIST_ENV = TZ=UTC DIST_VERSION=$(DIST_VERSION) DIST_LICENSE='$(CURDIR)/LICENSE' PATH='$(CURDIR)/$(DIST_WORK)':"$$PATH" \
+  DIST_TAG_EPOCH=$(if $(DIST_TAG),$$(git log -1 --format=%ct)) \
   SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct) DIST_DATE=$$(TZ=UTC git log -1 --format=%cd --date=format-local:%Y-%m-%dT%H:%M:%SZ)
 
 # $(call goreleaser,DIRECTORY,ARGUMENTS) runs GoReleaser, which has no flags for its directory and its platforms.

@@ -74,6 +74,9 @@ matrix: ## run the rows of the matrix that have not passed on this product code;
 release-suite: ## run the scenarios of a release that have not passed on this product code (root)
 	@$(MAKE) test-e2e SCHEDULES='inCI|forRelease' SUITEFLAGS=-release
 
+commit-results: ## commit the results of both, and have README install that commit; PARTIAL=1 accepts passes from before a fix
+	@go run ./test/suite commit $(if $(PARTIAL),partial)
+
 bench: build $(if $(call in,test/bench),moto)
 bench: $(if $(call in,test/peers),kubernetes kops-programs bin/optimized/protokube) #> the benchmarks of each figures.md (root, a quiet machine)
 	$(if $(filter-out test/e2e,$(or $(IN),all)),$(PROGRAMS) $(TIER) -full -v -tag bench $(filter-out ./test/e2e,$(FOLDERS)) -- -p 1 -parallel 3 -timeout 1h | $(FIGURES))
@@ -87,4 +90,4 @@ parts: SCHEDULES = $(NIGHTLY)
 parts:
 	@printf '%s\n' 'samples test' test-engine test-kops 'matrix ROWS=.' 'previews test IN=test/previews' test-binaries $(foreach s,$(call selected,.),'test-e2e E2E=^$s')
 
-.PHONY: tiers test test-engine engine-migrations engine-race test-kops test-binaries test-e2e matrix release-suite bench full-run parts
+.PHONY: tiers test test-engine engine-migrations engine-race test-kops test-binaries test-e2e matrix release-suite commit-results bench full-run parts

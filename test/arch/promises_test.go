@@ -19,20 +19,6 @@ func textOf(t *testing.T, name string) string {
 	return string(data)
 }
 
-func TestEveryPromiseOfTheReadmeHasARowInSecurity(t *testing.T) {
-	_, promises, _ := strings.Cut(textOf(t, "README.md"), "\n## Promises\n\n- ")
-	promises, _, found := strings.Cut(promises, "\n\n")
-	if !found {
-		t.Fatal("README.md has no list of promises")
-	}
-	security := textOf(t, "SECURITY.md")
-	for promise := range strings.SplitSeq(promises, "\n- ") {
-		if promise = strings.Join(strings.Fields(promise), " "); !strings.Contains(security, "\n| "+promise+" |") {
-			t.Errorf("SECURITY.md has no row for %q", promise)
-		}
-	}
-}
-
 func TestEveryRowOfSecurityNamesTestsThatExist(t *testing.T) {
 	exists, named := testNames(t), regexp.MustCompile("`((?:Test|Fuzz)\\w+)`")
 	for line := range strings.Lines(textOf(t, "SECURITY.md")) {

@@ -48,6 +48,9 @@
 //     migrate-elsewhere has a Ctrl-C during the canary, and continues on another machine.
 //   - then-1.37: migrate, and the upgrade to kOps 1.37 by the command on its last screen. guide-1.37 is guide and that upgrade.
 //   - direct-1.37: migrate with --to-kops 1.37. Its variants start from hybrid, roll back as default does, use Terraform, or are a sweep.
+//   - applications: a pod without a controller and a label that was set by hand are named before step 1. A Deployment whose image has
+//     left the registry stops the run with both its pods, also after a retry. After kubectl set image, the same command finishes. No
+//     Deployment is ever without a ready pod.
 //   - webhook: a webhook fails closed for Cilium's pods. muster migrate is blocked, and migrates after the printed kubectl patch. Pods can
 //     be created within a minute of the API's return, also where the webhook still decides.
 //   - terraform-driven: OpenTofu creates the cluster; gossip to None with --terraform, and kOps's rolling update. Afterwards tofu plan
@@ -74,9 +77,6 @@
 //   - drifted: the cluster has security groups of its own, an AMI from SSM, image digests, and by hand a policy attached and a group
 //     enlarged. One muster migrate in a terminal asks about these, and finishes, although an AMI is published and the look-up of a
 //     digest fails. What was done by hand stays, and no port is opened to an address range.
-//   - applications: a pod without a controller and a label that was set by hand are named before step 1. A Deployment whose image has
-//     left the registry stops the run with both its pods, also after a retry. After kubectl set image, the same command finishes. No
-//     Deployment is ever without a ready pod.
 //   - classic-3: the API has a Classic Load Balancer that checks by TCP, and muster migrate on a terminal replaces it. Clients of the
 //     old address are held to the same limits as nodes until the last approval.
 //   - classic-direct-1.37: the same with --to-kops 1.37, and only that kOps in PATH. The kubeconfig that it exports does not work, so

@@ -8,7 +8,7 @@ import "strings"
 // experience is reported and not judged.
 func followKopsGuide(c *cluster) {
 	c.measure("none", c.runKopsGuide)
-	c.wantMigrated()
+	c.wantWithoutGossip(kops136)
 }
 
 // followKopsGuideTo137 then upgrades kOps, for comparison with then-1.37-3 and direct-1.37-3.
@@ -16,7 +16,7 @@ func followKopsGuideTo137(c *cluster) {
 	c.installKops(kops137)
 	c.measure("none", c.runKopsGuide)
 	c.measure("upgrade", func() { c.run(kops137, "reconcile", "cluster", "--yes") })
-	c.wantMigratedBy(kops137)
+	c.wantWithoutGossip(kops137)
 }
 
 func (c *cluster) runKopsGuide() {

@@ -116,11 +116,16 @@ func checkAudit() error {
 func (c *cluster) wantMigrated() { c.wantMigratedBy(c.newKops()) }
 
 func (c *cluster) wantMigratedBy(kops string) {
+	c.reportMigration() // first, so that a failure below is recorded with its cluster
+	c.wantWithoutGossip(kops)
+}
+
+// wantWithoutGossip checks the same of a cluster that need not have a run of Muster's.
+func (c *cluster) wantWithoutGossip(kops string) {
 	c.awaitHealthy(kops)
 	c.wantProtokubeOn()
 	c.run(muster, "audit", "cluster", "--ready-for", "1.37")
 	c.wantConverged(kops)
-	c.reportMigration()
 }
 
 // reportMigration tells command suite which cluster the latest run has migrated.
@@ -133,8 +138,12 @@ func (c *cluster) reportMigration() {
 		stateStore, err = open.Store(c.Context(), "s3://"+stateBucket, open.Config{Getenv: os.Getenv})
 		c.must(err)
 	}
-	cluster, err := migrated.Read(c.Context(), stateStore, c.name)
+	cluster, err := migrated.Read(c.Context(), stateStore, c.name, c.replacesByHand)
 	c.must(err)
+	if c.fakeCilium && !c.kubenet {
+		cluster.Networking = ""
+	}
+
 	migrated.Print(cluster)
 }
 

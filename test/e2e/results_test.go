@@ -57,3 +57,9 @@ func TestCIRunsTheScenarioThatIsScheduledForIt(t *testing.T) {
 		}
 	}
 }
+
+func TestAScenarioOfTheReleaseSuiteHasTheRealCilium(t *testing.T) {
+	if !slices.ContainsFunc(scenarios, func(s scenario) bool { return s.when <= forRelease && !s.cluster.fakeCilium }) {
+		t.Error("all of them are light")
+	}
+}

@@ -55,12 +55,14 @@ func Find(name string) Row {
 // WantPlan checks that the cluster's latest run has the row's steps and releases, and returns the cluster as its plan describes it.
 func (r Row) WantPlan(t *testing.T, s store.Store, clusterName string) tested.Cluster {
 	t.Helper()
-	c, err := migrated.Read(t.Context(), s, clusterName)
+	c, err := migrated.Read(t.Context(), s, clusterName, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if c.Steps != r.Steps || c.FirstKops != r.FirstKops || c.LastKops != r.LastKops {
 		t.Errorf("the plan goes from kOps %s to %s with the steps\n%s\nwant from kOps %s to %s with\n%s", c.FirstKops, c.LastKops, c.Steps, r.FirstKops, r.LastKops, r.Steps)
 	}
+
+	c.Networking = "" // no add-on runs on fake nodes
 	return c
 }

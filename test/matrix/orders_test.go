@@ -39,7 +39,7 @@ func wantRow(t *testing.T, cloud cluster.Cloud, api string, first kops.Release, 
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := tested.ClusterOf(found)
+		c := tested.ClusterOf(found, false)
 		if !slices.ContainsFunc(Rows, func(r Row) bool {
 			return r.Cloud == cloud && r.Terraform == (o.Via == plan.Terraform) && r.Steps == c.Steps
 		}) {

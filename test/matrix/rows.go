@@ -31,7 +31,7 @@ var Rows = []Row{
 	},
 	{
 		Name: "classic-1.35-1.36", Cloud: cluster.AWS, Balancer: Classic, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 3,
-		Flags: []string{"--api-loadbalancer-type=internal", "--topology=private", "--networking=calico"}, With: "private subnets, Calico",
+		Flags: []string{"--api-loadbalancer-type=internal", "--topology=private", "--networking=calico"}, With: "internal, private subnets",
 		Steps: "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub drop-classic",
 	},
 	{

@@ -4,15 +4,18 @@
 //	suite [-release] scenarios NAME...    run scenarios, one after the other
 //	suite [-release] matrix [PATTERN]     run the rows that match a regular expression, a few at a time
 //	suite check                           refuse unless the matrix and the release suite have passed on this product code
+//	suite commit [partial]                commit the results if they have, and make README install that commit
 //	suite pages                           write the results into the pages that report them
 //
 // Each result is recorded as it comes, in results.tsv of package tested and in the pages. The table says when each test last passed, on
 // which commit and product code, how long it took, and which cluster it migrated. The product code is what the released programs are
-// built from, except that table. So a change to tests, docs or results leaves its digest the same. A run is not recorded if the product
+// built from, except that table and its stamp. So a change to tests, docs or results leaves its digest the same. A run is not recorded if the product
 // code differs from that of the commit. Each run's output is kept in bin/logs.
 //
 // With -release, the command refuses product code that is not committed, and skips the tests that have passed on the same product code
 // and have not failed since.
+//
+// With partial, commit also accepts tests that have passed on other product code. README then says that they were not repeated.
 //
 // The exit code is 1 if a test has failed or is missing, and 2 if the command could not run or record one.
 package main
@@ -62,13 +65,13 @@ func dispatch(ctx context.Context, s suite, args []string) (passed bool, err err
 			return s.run(ctx, tests, rowsAtOnce)
 		case "check":
 			return checkRelease(ctx, s.out)
-		case "pages":
-			results, err := readResults()
-			if err != nil {
-				return false, err
+		case "commit":
+			if option := strings.Join(args[1:], " "); option == "" || option == "partial" {
+				return commitResults(ctx, s.out, option == "partial")
 			}
-			return true, writePages(results)
+		case "pages":
+			return true, writePages()
 		}
 	}
-	return false, errors.New("want one of the commands scenarios, matrix, check and pages; see go doc ./test/suite")
+	return false, errors.New("want one of the commands scenarios, matrix, check, commit [partial] and pages; see go doc ./test/suite")
 }

@@ -20,23 +20,44 @@ import (
 // A passage is a part of a page that is written from the results. It stands between the lines <!--NAME--> and <!--/NAME-->.
 type passage struct {
 	page, name string
-	text       func(tested.Results) string
+	text       func(sources) string
+}
+
+// sources are what the passages are written from.
+type sources struct {
+	results     tested.Results
+	recommended recommendation
+}
+
+func readSources() (s sources, err error) {
+	if s.results, err = readResults(); err != nil {
+		return s, err
+	}
+	s.recommended, err = readRecommendation()
+	return s, err
 }
 
 var passages = []passage{
 	{"README.md", "tested", summarize},
+	{"README.md", "install", describeInstall},
 	{"docs/guides/clouds.md", "tested", tabulateClouds},
+	{"docs/tested.md", "commit", describeCommit},
 	{"docs/tested.md", "matrix", tabulateMatrix},
 	{"docs/tested.md", "release-suite", tabulateReleaseSuite},
 }
 
-func writePages(results tested.Results) error {
+func writePages() error {
+	s, err := readSources()
+	if err != nil {
+		return err
+	}
+
 	for _, p := range passages {
 		old, err := os.ReadFile(p.page)
 		if err != nil {
 			return err
 		}
-		text, err := p.insert(string(old), results)
+		text, err := p.insert(string(old), s)
 		if err != nil {
 			return err
 		}
@@ -48,14 +69,14 @@ func writePages(results tested.Results) error {
 }
 
 // insert returns the text of a page with the passage written anew.
-func (p passage) insert(page string, results tested.Results) (string, error) {
+func (p passage) insert(page string, s sources) (string, error) {
 	begin, end := "<!--"+p.name+"-->\n", "<!--/"+p.name+"-->\n"
 	before, rest, _ := strings.Cut(page, begin)
 	_, after, found := strings.Cut(rest, end)
 	if !found {
 		return "", fmt.Errorf("%s lacks the lines %q and %q", p.page, begin, end)
 	}
-	return before + begin + p.text(results) + "\n" + end + after, nil
+	return before + begin + p.text(s) + "\n" + end + after, nil
 }
 
 var cloudNames = map[cluster.Cloud]string{
@@ -75,7 +96,8 @@ func distinct(results tested.Results, accepts func(tested.Result) bool, field fu
 }
 
 // summarize returns README's paragraph.
-func summarize(results tested.Results) string {
+func summarize(s sources) string {
+	results := s.results
 	isRow := func(r tested.Result) bool { return r.Nodes == tested.FakeNodes }
 	return fmt.Sprintf("**Muster has not yet run in a real cloud account,** so try it on a copy of your cluster first. With the real kOps, it has\n"+
 		"[passed %s](docs/tested.md) from kOps %s, on %s.\n",
@@ -84,11 +106,11 @@ func summarize(results tested.Results) string {
 		humanize.Count(len(distinct(results, isRow, func(r tested.Result) string { return r.Cluster.Cloud })), "emulated cloud"))
 }
 
-func tabulateClouds(results tested.Results) string {
+func tabulateClouds(s sources) string {
 	t := newTable("cloud", "with kOps", "with Terraform")
 	for _, cloud := range slices.Sorted(maps.Keys(cloudNames)) {
 		nodes := func(via plan.Executor) string {
-			kinds := distinct(results,
+			kinds := distinct(s.results,
 				func(r tested.Result) bool {
 					return r.Cluster.Cloud == string(cloud) && r.Cluster.Executor == string(via)
 				},
@@ -103,10 +125,10 @@ func tabulateClouds(results tested.Results) string {
 	return t.String()
 }
 
-func tabulateMatrix(results tested.Results) string {
-	t := newTable("Cluster", "Control-plane nodes", "kOps", "Last pass")
+func tabulateMatrix(s sources) string {
+	t := newTable("Cluster", "Control-plane nodes", "kOps", "Result")
 	for _, r := range slices.SortedFunc(slices.Values(matrix.Rows), compareRows) {
-		t.add(describeRow(r), strconv.Itoa(r.ControlPlaneNodes), r.FirstKops+" to "+r.LastKops, describeLastRun(results.Find(r.Name)))
+		t.add(describeRow(r), strconv.Itoa(r.ControlPlaneNodes), r.FirstKops+" to "+r.LastKops, s.describeResult(r.Name))
 	}
 	return t.String()
 }
@@ -123,22 +145,12 @@ func describeRow(r matrix.Row) string {
 	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), ", ")
 }
 
-func tabulateReleaseSuite(results tested.Results) string {
-	t := newTable("Scenario", "What happens", "Last pass")
-	for _, s := range e2e.ReleaseSuite {
-		t.add("`"+s.Name+"`", s.Description, describeLastRun(results.Find(s.Name)))
+func tabulateReleaseSuite(s sources) string {
+	t := newTable("What happens", "Result")
+	for _, scenario := range e2e.ReleaseSuite {
+		t.add(scenario.Description, s.describeResult(scenario.Name))
 	}
 	return t.String()
-}
-
-func describeLastRun(r tested.Result) string {
-	switch date, commit, _ := strings.Cut(r.FailedSince, " "); {
-	case r.FailedSince != "":
-		return fmt.Sprintf("**failed** on %s, `%s`", date, commit)
-	case r.Passed == "":
-		return "none"
-	}
-	return fmt.Sprintf("%s, `%s`", r.Passed, r.Commit)
 }
 
 // A table is a table in Markdown.

@@ -55,7 +55,7 @@ func listProductFiles(ctx context.Context) ([]string, error) {
 			}
 		}
 	}
-	files = slices.DeleteFunc(files, func(name string) bool { return name == resultsFile }) // which only changes a line on the screen
+	files = slices.DeleteFunc(files, func(name string) bool { return name == resultsFile || name == stampFile }) // which only change a line on the screen
 	return slices.Compact(slices.Sorted(slices.Values(files))), nil
 }
 

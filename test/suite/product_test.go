@@ -30,6 +30,7 @@ func TestOnlyWhatTheProgramsAreBuiltFromIsProductCode(t *testing.T) {
 		{r.edit, "lib/data/page.md", false},
 		{r.edit, "test/e2e/helper.go", false},
 		{r.edit, resultsFile, false},
+		{r.edit, stampFile, false},
 		{remove, "lib/lib_test.go", false},
 		{remove, "lib/testdata/case.go", false},
 		{remove, "README.md", false},

@@ -78,7 +78,7 @@ func TestTheMatrixRepeatsOnlyTheRowsThatHaveNotPassed(t *testing.T) {
 	for page, text := range map[string]string{
 		"README.md":             "from kOps 1.35, on 1 emulated cloud.\n\n<!--/tested-->\nAfter.",
 		"docs/guides/clouds.md": "| DigitalOcean | untested | untested |\n| GCE | fake nodes | untested |",
-		"docs/tested.md":        r.result(fails).Commit,
+		"docs/tested.md":        "| GCE | 3 | 1.35 to 1.36 | passed |",
 	} {
 		if !strings.Contains(r.read(page), text) {
 			t.Errorf("%s lacks %q:\n%s", page, text, r.read(page))
@@ -88,7 +88,7 @@ func TestTheMatrixRepeatsOnlyTheRowsThatHaveNotPassed(t *testing.T) {
 
 func TestAnUnknownCommandOrRowIsAnError(t *testing.T) {
 	newRepository(t)
-	for _, args := range [][]string{nil, {"migrate-3"}, {"matrix", "("}, {"matrix", "no-such-row"}} {
+	for _, args := range [][]string{nil, {"migrate-3"}, {"matrix", "("}, {"matrix", "no-such-row"}, {"commit", "everything"}} {
 		if passed, err := dispatch(t.Context(), suite{out: io.Discard}, args); passed || err == nil {
 			t.Errorf("%q: passed is %t, and the error is %v", args, passed, err)
 		}

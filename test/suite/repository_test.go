@@ -50,11 +50,13 @@ func newRepository(t *testing.T) repository {
 		"test/e2e/helper.go":   "package e2e\n",
 		"cmd/muster/claims.go": "package main\n\nimport _ \"example/" + filepath.Dir(resultsFile) + "\"\n",
 		resultsFile:            tested.Results{}.String(),
+		stampFile:              "",
+		recommendationFile:     "{}\n",
 		scenario("").binary:    fakeScenarios,
 	} {
 		r.write(name, text)
 	}
-	r.write(filepath.Dir(resultsFile)+"/results.go", "package tested\n\nimport _ \"embed\"\n\n//go:embed results.tsv\nvar recorded string\n")
+	r.write(filepath.Dir(resultsFile)+"/results.go", "package tested\n\nimport _ \"embed\"\n\n//go:embed results.tsv\nvar recorded string\n\n//go:embed stamp.txt\nvar stamp string\n")
 	for _, row := range r.rows("") {
 		r.write(row.binary, fakeRows)
 		r.write(row.dir+"/doc.txt", "")
@@ -66,6 +68,8 @@ func newRepository(t *testing.T) repository {
 		r.write(name, "")
 	}
 	r.git("init")
+	r.git("config", "user.name", "test")
+	r.git("config", "user.email", "test@example.com")
 	r.commit()
 	return r
 }
@@ -101,7 +105,7 @@ func (r repository) git(args ...string) string {
 // commit commits everything, and returns the commit.
 func (r repository) commit() string {
 	r.git("add", "--all")
-	r.git("-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--allow-empty", "--message=a change")
+	r.git("commit", "--allow-empty", "--message=a change")
 	return r.git("rev-parse", "--short=8", "HEAD")
 }
 

@@ -37,7 +37,7 @@ func updateResult(test string, change func(*tested.Result)) error {
 	if err := replaceFile(resultsFile, results.String()); err != nil {
 		return err
 	}
-	return writePages(results)
+	return writePages()
 }
 
 func replaceFile(name, text string) error {
@@ -51,6 +51,31 @@ func replaceFile(name, text string) error {
 // isProven reports whether a test's latest run has passed, on the product code with a digest.
 func isProven(r tested.Result, digest string) bool { return r.IsPassing() && r.Product == digest }
 
+// A releaseTest has to pass before a release. target is the target of make that runs it.
+type releaseTest struct{ name, target string }
+
+func releaseTests() (all []releaseTest) {
+	for _, r := range matrix.Rows {
+		all = append(all, releaseTest{r.Name, "matrix"})
+	}
+	for _, s := range e2e.ReleaseSuite {
+		all = append(all, releaseTest{s.Name, "release-suite"})
+	}
+	return all
+}
+
+// describeMissing says why the test's result proves nothing of this product code, and what to do.
+func (t releaseTest) describeMissing(r tested.Result) string {
+	why := "has last passed on other product code, at " + r.Commit
+	if r.FailedSince != "" {
+		why = "has failed on " + r.FailedSince
+	} else if r.Passed == "" {
+		why = "has no recorded pass"
+	}
+
+	return fmt.Sprintf("%s %s; run make %s", t.name, why, t.target)
+}
+
 // checkRelease reports whether every row of the matrix and every scenario of the release suite is proven on the product code of the working
 // directory. It prints a line for each that is not.
 func checkRelease(ctx context.Context, out io.Writer) (proven bool, err error) {
@@ -63,26 +88,13 @@ func checkRelease(ctx context.Context, out io.Writer) (proven bool, err error) {
 		return false, err
 	}
 	proven = true
-	check := func(test, target string) {
-		r := results.Find(test)
-		if isProven(r, p.digest) {
-			return
+	for _, t := range releaseTests() {
+		if r := results.Find(t.name); !isProven(r, p.digest) {
+			fmt.Fprintln(out, "suite:", t.describeMissing(r))
+			proven = false
 		}
-		why := "has last passed on other product code, at " + r.Commit
-		if r.FailedSince != "" {
-			why = "has failed on " + r.FailedSince
-		} else if r.Passed == "" {
-			why = "has no recorded pass"
-		}
-		fmt.Fprintf(out, "suite: %s %s; run make %s\n", test, why, target)
-		proven = false
 	}
-	for _, r := range matrix.Rows {
-		check(r.Name, "matrix")
-	}
-	for _, s := range e2e.ReleaseSuite {
-		check(s.Name, "release-suite")
-	}
+
 	if proven {
 		fmt.Fprintf(out, "suite: the matrix and the release suite have passed on the product code %s\n", p.digest)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -136,6 +137,7 @@ func (b build) record(ctx context.Context, o outcome) error {
 			*r = tested.Result{Test: o.name, Passed: today, Commit: b.commit, Product: b.product, Duration: o.took.String(), Cluster: o.cluster}
 		} else {
 			r.FailedSince = today + " " + b.commit
+			r.Cluster = cmp.Or(r.Cluster, o.cluster) // so that a cluster like it is told of the failure
 		}
 		r.Nodes = o.nodes
 	})

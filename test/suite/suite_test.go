@@ -146,3 +146,13 @@ func TestBadInputIsAnError(t *testing.T) {
 	r.write(resultsFile, "")
 	r.wantError(t.Context(), suite{}, "a", "results.tsv:1")
 }
+
+func TestAFirstRunThatFailsRecordsItsCluster(t *testing.T) {
+	r := newRepository(t)
+	r.write("bin/a.sh", `echo 'migrated: {"Cloud":"aws","Commands":"printed"}'; `+fails)
+	r.wantRun(suite{}, "a", false, "a")
+
+	if got := r.result("a"); got.IsPassing() || got.Cluster != (tested.Cluster{Cloud: "aws", Commands: "printed"}) {
+		t.Errorf("the row is %+v", got)
+	}
+}

@@ -47,9 +47,9 @@ func (c caution) shorten(width, rows int) []string {
 	return lines
 }
 
-// cautionAboutTests says how far Muster is tested with a plan. That is a warning only if no test resembles the plan.
-func cautionAboutTests(results tested.Results, pl plan.Plan) caution {
-	sentence, isTested := results.Describe(tested.ClusterOf(pl))
+// cautionAboutTests says how far Muster is tested with a plan. That is a warning only if the plan is untested.
+func cautionAboutTests(pl plan.Plan, operatorApplies bool) caution {
+	sentence, isTested := tested.Describe(tested.ClusterOf(pl, operatorApplies))
 	c := caution{severity: audit.Info, text: strings.TrimSuffix(sentence, ".")}
 	if !isTested {
 		c.severity = audit.High
@@ -59,9 +59,9 @@ func cautionAboutTests(results tested.Results, pl plan.Plan) caution {
 
 // cautionsOf returns the cautions of an audit and its plan. Of those with the same severity, the later ones matter more. nodes is what
 // the nodes' logs have shown, by instance group.
-func cautionsOf(v verdict.Verdict, file plan.File, nodes map[string]cloudinit.Evidence) []caution {
+func (m *migration) cautionsOf(v verdict.Verdict, file plan.File, nodes map[string]cloudinit.Evidence) []caution {
 	p := file.Problem
-	all := []caution{cautionAboutTests(tested.Recorded(), file.Plan)}
+	all := []caution{cautionAboutTests(file.Plan, m.flags.OperatorApplies(p.Via))}
 	for _, risk := range slices.Concat(file.Certificate.Excused, file.Certificate.Risks) {
 		if len(p.HostsUnknown) > 0 && risk == plan.HostsRisk(p.HostsUnknown) {
 			all = append(all, cautionAboutHosts(p.HostsUnknown, nodes, v.Input.APIError))

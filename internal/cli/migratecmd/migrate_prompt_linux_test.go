@@ -49,6 +49,9 @@ func showPrompt(t *testing.T, p proposal, warnings ...string) (screen, above str
 	var reading sync.WaitGroup
 	reading.Go(func() { _, _ = io.Copy(&shown, user) }) // which fails when the terminal is closed
 	m, _ := parsedMigration(t)
+	if err := m.parseSettings(m.cmd); err != nil {
+		t.Fatal(err)
+	}
 	m.s = console.Streams{In: strings.NewReader(""), Out: console.Messages(tty), Err: console.Messages(tty)}
 	m.warnings = warnings
 	m.printProposal(t.Context(), m.s.Out, p)

@@ -76,6 +76,10 @@ type Problem struct {
 	InternalBalancer bool `json:"internalBalancer,omitempty"`
 	// Networking is the cluster's key of spec.networking, such as cilium.
 	Networking string `json:"networking,omitempty"`
+	// VPCPodNetwork names the CNI if it gives pods addresses of the VPC.
+	VPCPodNetwork string `json:"vpcPodNetwork,omitempty"`
+	// Karpenter means that Karpenter manages an instance group.
+	Karpenter bool `json:"karpenter,omitempty"`
 	// ClientsUseNodes means that a kubeconfig names one control-plane node, whatever the spec says of a load balancer.
 	ClientsUseNodes bool `json:"clientsUseNodes,omitempty"`
 	// Caveats say what the plan's use of a load balancer exposes or ends.

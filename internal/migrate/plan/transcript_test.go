@@ -2,6 +2,7 @@ package plan_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -9,6 +10,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/show/explain"
 	"github.com/muster-dev/muster/internal/testing/transcript"
 )
+
+// testedLine matches the line that changes with every recorded result.
+var testedLine = regexp.MustCompile(`(?m)^(Tested|Untested)\b.*`)
 
 // traits are the options that a transcript's "cluster" command may apply to a gossip cluster.
 var traits = map[string]func(*plan.Problem){
@@ -53,7 +57,8 @@ func TestTranscripts(t *testing.T) {
 				return steps.String() + f.DescribeWorkerReplacements(), nil
 			},
 			"show": func(string) (string, error) {
-				return strings.Replace(explain.Plan(f), "Plan "+f.ShortID(), "Plan ID", 1), nil
+				text := testedLine.ReplaceAllString(explain.Plan(f), "HOW FAR THIS IS TESTED")
+				return strings.Replace(text, "Plan "+f.ShortID(), "Plan ID", 1), nil
 			},
 			"explain": func(id string) (string, error) {
 				step, err := f.FindStep(id)

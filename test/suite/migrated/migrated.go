@@ -14,13 +14,14 @@ import (
 
 const prefix = "migrated: "
 
-// Read returns the cluster of the latest run, from the plan that Muster has stored for it.
-func Read(ctx context.Context, s store.Store, cluster string) (tested.Cluster, error) {
+// Read returns the cluster of the latest run, from the plan that Muster has stored for it. With operatorApplies, the test has run
+// the commands that Muster printed.
+func Read(ctx context.Context, s store.Store, cluster string, operatorApplies bool) (tested.Cluster, error) {
 	run, err := runstate.Current(ctx, s, cluster)
 	if err != nil {
 		return tested.Cluster{}, fmt.Errorf("read the latest run of %s: %w", cluster, err)
 	}
-	return tested.ClusterOf(run.Plan.Plan), nil
+	return tested.ClusterOf(run.Plan.Plan, operatorApplies), nil
 }
 
 // Print reports that a cluster was migrated to the end.

@@ -2,6 +2,7 @@ package problem
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -31,6 +32,8 @@ func newBuilder(c *cluster.Cluster, r kops.Release, o *cloud.Observation, a plan
 		Networking:     c.Networking, InternalBalancer: c.API.LoadBalancer != nil && c.API.LoadBalancer.Type == cluster.LoadBalancerInternal,
 	}}
 	p.PreviousKops = r.String()
+	p.VPCPodNetwork = c.VPCPodNetwork
+	p.Karpenter = slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return g.Karpenter })
 	p.ClientsUseNodes = c.Cloud == cluster.OpenStack && !c.GetsBalancer()
 	p.chooseTool(a.Via, SignOfTerraform(c, o))
 	if c.API.LoadBalancer == nil && p.From != cluster.None && p.Via != plan.Lab && p.Endpoints == plan.Balancer {

@@ -46,8 +46,9 @@ func Plan(f plan.File) string {
 		fmt.Fprintf(&b, "API downtime in step %d: %s.\n", d.Step, d.Description)
 	}
 	if p.Via != plan.Lab {
-		sentence, _ := tested.Recorded().Describe(tested.ClusterOf(f.Plan))
-		fmt.Fprintln(&b, sentence)
+		operatorApplies := p.Via == plan.Terraform || p.WhyManual() != "" // a plan does not know whether its run gets --terraform
+		text, _ := tested.Describe(tested.ClusterOf(f.Plan, operatorApplies))
+		fmt.Fprintln(&b, text)
 	}
 	writeSection(&b, "RISKS", f.Certificate.Risks)
 	writeSection(&b, "ASSUMPTIONS", assumptions(f))

@@ -1,39 +1,102 @@
 // Package tested tells an operator how far Muster is tested with a cluster like theirs.
 //
 // It claims only what results.tsv records. `make matrix` and `make test-e2e` write that file: for each test that has passed, it has the
-// cluster and the steps of the plan that Muster ran. A test counts until it fails.
+// cluster and the steps of the plan that Muster ran. A test counts until it fails. A binary knows that a test ran on its own code only
+// from a [Stamp].
 package tested
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
 
-// Describe returns a sentence that says how far Muster is tested with a cluster, and whether any test resembles the cluster.
+// Describe says in a few sentences how far this binary is tested with a cluster. If isTested is false, they are a warning.
+func Describe(c Cluster) (text string, isTested bool) {
+	return Recorded().Describe(c, builtProduct())
+}
+
+// Describe is the function [Describe] for a binary whose product code has some digest, which is empty if it is unknown.
 //
-// The sentence is about the one test that is most like the cluster. Two tests that each have a part of its traits do not add up.
-func (rs Results) Describe(c Cluster) (sentence string, isTested bool) {
-	var nodes, lacking []string
+// The text is about the one test that is most like the cluster. Two tests that each have a part of its traits do not add up.
+func (rs Results) Describe(c Cluster, product string) (text string, isTested bool) {
+	closest, found := rs.closestTo(c, product)
+
+	switch {
+	case !found:
+		return untested("no test has passed with these steps on this cloud"), false
+	case c.FirstKops != "" && !rs.startFrom(c.FirstKops):
+		return untested("no test has passed with a cluster of kOps " + c.FirstKops), false
+	case !closest.IsPassing():
+		date, _, _ := strings.Cut(closest.FailedSince, " ")
+		return untested("the closest test failed on " + date), false
+	}
+
+	var caveats []string
+	if lacking := closest.lacks(c); len(lacking) > 0 {
+		caveats = append(caveats, "does not cover "+listAlternatives(lacking))
+	}
+	if closest.Product != product {
+		caveats = append(caveats, "ran on an earlier commit")
+	}
+
+	text = "Tested on an emulated cloud, never in a real account."
+	if len(caveats) > 0 {
+		text += " The closest test " + strings.Join(caveats, ", and ") + "."
+	}
+
+	return text, true
+}
+
+func untested(why string) string {
+	return "Untested: " + why + ". Muster has never run in a real account."
+}
+
+// closestTo returns the test that lacks the least of a cluster, among those with its steps. Of several, it prefers one that has failed,
+// and then one that ran on some product code.
+func (rs Results) closestTo(c Cluster, product string) (closest Result, found bool) {
+	var candidates Results
 	for _, r := range rs {
-		if !r.IsPassing() || !r.Cluster.resembles(c) {
-			continue
-		}
-		has := r.Cluster.traits()
-		lacks := slices.DeleteFunc(c.traits(), func(trait string) bool { return slices.Contains(has, trait) })
-		if nodes == nil || len(lacks) < len(lacking) {
-			nodes, lacking = nil, lacks
-		}
-		if slices.Equal(lacks, lacking) {
-			nodes = append(nodes, r.Nodes)
+		if r.Cluster.resembles(c) {
+			candidates = append(candidates, r)
 		}
 	}
-	if nodes == nil {
-		return "Untested: no test has passed with these steps on this cloud.", false
+	if len(candidates) == 0 {
+		return Result{}, false
 	}
-	slices.Sort(nodes)
-	sentence = "Tested on an emulation of this cloud with the real kOps, on " + strings.Join(slices.Compact(nodes), " and ") + " nodes"
-	if len(lacking) > 0 {
-		sentence += ", but not with " + strings.Join(lacking, " or ")
+
+	return slices.MinFunc(candidates, func(a, b Result) int {
+		return cmp.Or(
+			prefer(a.Cluster.Commands == c.Commands, b.Cluster.Commands == c.Commands), // other code carries out the steps
+			cmp.Compare(len(a.lacks(c)), len(b.lacks(c))),
+			prefer(!a.IsPassing(), !b.IsPassing()),
+			prefer(a.Product == product, b.Product == product),
+			cmp.Compare(count(b.Cluster.Workers), count(a.Cluster.Workers)),
+		)
+	}), true
+}
+
+// prefer orders what has a property before what lacks it.
+func prefer(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
 	}
-	return sentence + ".", true
+	return 1
+}
+
+// startFrom reports whether any test begins with a cluster of some kOps release.
+func (rs Results) startFrom(release string) bool {
+	return slices.ContainsFunc(rs, func(r Result) bool { return r.Cluster.FirstKops == release })
+}
+
+// listAlternatives returns "a", "a or b", or "a, b or c".
+func listAlternatives(phrases []string) string {
+	last := len(phrases) - 1
+	if last == 0 {
+		return phrases[0]
+	}
+	return strings.Join(phrases[:last], ", ") + " or " + phrases[last]
 }

@@ -1,6 +1,8 @@
 package tested
 
 import (
+	"cmp"
+	"strconv"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -13,11 +15,17 @@ import (
 type Cluster struct {
 	Cloud    string
 	Executor string
+	// Commands is "printed" if the operator runs the steps' commands, and Muster only waits for their results.
+	Commands string
 	// FirstKops is the release that has last updated the cluster, and LastKops is the one that migrates it.
 	FirstKops, LastKops string
 	// ControlPlane is "one" or "several", for the number of its nodes.
 	ControlPlane string
-	// Networking is the key of spec.networking, such as cilium.
+	// Workers is the number of workers, and AtOnce is how many of them may be replaced at the same time.
+	Workers, AtOnce string
+	// Karpenter is "yes" if it manages an instance group.
+	Karpenter string
+	// Networking names the networking provider, such as cilium. A test has one only if the real provider ran in it.
 	Networking string
 	// Balancer is "internal" if the API's load balancer is.
 	Balancer string
@@ -27,25 +35,33 @@ type Cluster struct {
 	Steps string
 }
 
-// ClusterOf returns the cluster that a plan migrates.
-func ClusterOf(pl plan.Plan) Cluster {
+// ClusterOf returns the cluster that a plan migrates. With operatorApplies, Muster only prints the commands of the steps.
+func ClusterOf(pl plan.Plan, operatorApplies bool) Cluster {
 	p := pl.Problem
-	c := Cluster{Cloud: string(p.Cloud), Executor: string(p.Via), LastKops: p.Release().String(), Networking: p.Networking}
+	c := Cluster{Cloud: string(p.Cloud), Executor: string(p.Via), LastKops: p.Release().String(), Networking: cmp.Or(p.VPCPodNetwork, p.Networking)}
+
+	atOnce := p.MaxAway
+	if operatorApplies {
+		c.Commands, atOnce = "printed", p.MaxWorkersAway()
+	}
+	workers := countNodes(p, cluster.RoleNode)
+	c.Workers, c.AtOnce = strconv.Itoa(workers), strconv.Itoa(min(atOnce, workers))
+
+	c.ControlPlane = "several"
+	if countNodes(p, cluster.RoleControlPlane) == 1 {
+		c.ControlPlane = "one"
+	}
+
 	if first, err := kops.ParseAnyRelease(p.PreviousKops); err == nil {
 		c.FirstKops = first.String()
+	}
+	if p.Karpenter {
+		c.Karpenter = "yes"
 	}
 	if p.InternalBalancer {
 		c.Balancer = "internal"
 	}
-	controlPlaneNodes := 0
-	for _, g := range p.Groups {
-		if g.Role == cluster.RoleControlPlane {
-			controlPlaneNodes += g.Size()
-		}
-	}
-	if c.ControlPlane = "several"; controlPlaneNodes == 1 {
-		c.ControlPlane = "one"
-	}
+
 	var steps []string
 	for _, id := range plan.IDs(pl.Steps) {
 		if id.SpecEdit().Part == plan.SpecBoothook {
@@ -55,28 +71,18 @@ func ClusterOf(pl plan.Plan) Cluster {
 		}
 	}
 	c.Steps = strings.Join(steps, " ")
+
 	return c
 }
 
-// resembles reports whether two clusters are migrated in the same way.
-func (c Cluster) resembles(other Cluster) bool {
-	return c.Cloud == other.Cloud && c.Executor == other.Executor && c.Steps == other.Steps
+func countNodes(p plan.Problem, role cluster.Role) (n int) {
+	for _, g := range p.GroupsWithRole(role) {
+		n += g.Size()
+	}
+	return n
 }
 
-// traits returns a phrase for each way in which clusters that resemble each other can differ.
-func (c Cluster) traits() (all []string) {
-	add := func(has bool, phrase string) {
-		if has {
-			all = append(all, phrase)
-		}
-	}
-	add(c.FirstKops != "", "kOps "+c.FirstKops)
-	add(c.FirstKops == "", "an unknown kOps version")
-	add(true, "a migration to kOps "+c.LastKops)
-	add(c.ControlPlane == "one", "one control-plane node")
-	add(c.ControlPlane != "one", "several control-plane nodes")
-	add(c.Networking != "", "the networking provider "+c.Networking)
-	add(c.Balancer != "", "an internal load balancer")
-	add(c.Boothook != "", "the step "+c.Boothook)
-	return all
+// resembles reports whether two clusters are migrated with the same steps.
+func (c Cluster) resembles(other Cluster) bool {
+	return c.Cloud == other.Cloud && c.Executor == other.Executor && c.Steps == other.Steps
 }

@@ -32,7 +32,7 @@ type Result struct {
 	FailedSince string
 	// Nodes is [FakeNodes] or [RealNodes].
 	Nodes string
-	// Cluster is what that pass has migrated to the end. It is zero for a test that ends otherwise, such as with a rollback.
+	// Cluster is what that pass has migrated to the end, or else what a failed run has. It is zero for a test that ends otherwise, such as with a rollback.
 	Cluster Cluster
 }
 
@@ -40,7 +40,7 @@ type Result struct {
 func (r Result) IsPassing() bool { return r.Passed != "" && r.FailedSince == "" }
 
 const header = "test\tlast pass\tcommit\tproduct code\tduration\tfailed since\tnodes\t" +
-	"cloud\texecutor\tfirst kOps\tlast kOps\tcontrol-plane nodes\tnetworking\tload balancer\tboothook\tsteps"
+	"cloud\texecutor\tcommands\tfirst kOps\tlast kOps\tcontrol-plane nodes\tworkers\tat once\tKarpenter\tnetworking\tload balancer\tboothook\tsteps"
 
 // noValue stands for an empty field in the table.
 const noValue = "-"
@@ -50,7 +50,8 @@ func (r *Result) columns() []*string {
 	c := &r.Cluster
 	return []*string{
 		&r.Test, &r.Passed, &r.Commit, &r.Product, &r.Duration, &r.FailedSince, &r.Nodes,
-		&c.Cloud, &c.Executor, &c.FirstKops, &c.LastKops, &c.ControlPlane, &c.Networking, &c.Balancer, &c.Boothook, &c.Steps,
+		&c.Cloud, &c.Executor, &c.Commands, &c.FirstKops, &c.LastKops, &c.ControlPlane, &c.Workers, &c.AtOnce, &c.Karpenter,
+		&c.Networking, &c.Balancer, &c.Boothook, &c.Steps,
 	}
 }
 

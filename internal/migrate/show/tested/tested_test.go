@@ -9,7 +9,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-var ordinary = Cluster{Cloud: "aws", Executor: "kops", FirstKops: "1.35", LastKops: "1.36", ControlPlane: "one", Networking: "cilium", Steps: "set-none scrub"}
+const thisCode = "3f08552ed5cb"
+
+var ordinary = Cluster{
+	Cloud: "aws", Executor: "kops", FirstKops: "1.35", LastKops: "1.36", ControlPlane: "one", Workers: "2", AtOnce: "1",
+	Networking: "cilium", Steps: "set-none scrub",
+}
 
 func with(change func(*Cluster)) Cluster {
 	c := ordinary
@@ -17,76 +22,159 @@ func with(change func(*Cluster)) Cluster {
 	return c
 }
 
-func pass(nodes string, c Cluster) Result {
-	return Result{Passed: "2027-01-04", Nodes: nodes, Cluster: c}
+func pass(c Cluster) Result {
+	return Result{Passed: "2027-01-04", Product: thisCode, Nodes: RealNodes, Cluster: c}
 }
 
-func TestOnlyWhatHasPassedIsCalledTested(t *testing.T) {
-	const untested = "Untested: no test has passed with these steps on this cloud."
-	var (
-		row      = pass(FakeNodes, ordinary)
-		failed   = Result{Passed: "2027-01-04", FailedSince: "2027-01-05 0123abcd", Nodes: FakeNodes, Cluster: ordinary}
-		calico   = with(func(c *Cluster) { c.Networking = "calico" })
-		internal = with(func(c *Cluster) { c.Balancer = "internal" })
-		both     = with(func(c *Cluster) { c.Networking, c.Balancer = "calico", "internal" })
-	)
+func onFakeNodes(r Result) Result {
+	r.Nodes, r.Cluster.Networking = FakeNodes, ""
+	return r
+}
+
+func onOtherCode(r Result) Result {
+	r.Product = "c4c33a4eb2a4"
+	return r
+}
+
+func failedSince(r Result) Result {
+	r.FailedSince = "2027-01-05 0123abcd"
+	return r
+}
+
+var (
+	scenario = pass(ordinary)
+	calico   = with(func(c *Cluster) { c.Networking = "calico" })
+	internal = with(func(c *Cluster) { c.Balancer = "internal" })
+	printed  = with(func(c *Cluster) { c.Commands = "printed" })
+	several  = with(func(c *Cluster) { c.ControlPlane = "several" })
+)
+
+func TestTestedNamesWhatTheClosestTestLacks(t *testing.T) {
+	hybridOnGCE := pass(with(func(c *Cluster) { c.Cloud, c.FirstKops = "gce", "1.36" }))
+	printedCalico := pass(with(func(c *Cluster) { c.Commands, c.Networking, c.ControlPlane = "printed", "calico", "several" }))
+
 	for name, tt := range map[string]struct {
 		results Results
 		cluster Cluster
-		want    string // the end of the sentence
+		want    string // after "The closest test"
 	}{
-		"a row":                      {Results{row}, ordinary, "Tested on an emulation of this cloud with the real kOps, on fake nodes."},
-		"a scenario":                 {Results{pass(RealNodes, ordinary)}, ordinary, "on real nodes."},
-		"both":                       {Results{pass(RealNodes, ordinary), row}, ordinary, "on fake and real nodes."},
-		"a scenario is less like it": {Results{pass(RealNodes, calico), row}, ordinary, "on fake nodes."},
-		"no result":                  {nil, ordinary, untested},
-		"a failure since the pass":   {Results{failed}, ordinary, untested},
-		"another cloud":              {Results{row}, with(func(c *Cluster) { c.Cloud = "gce" }), untested},
-		"Terraform":                  {Results{row}, with(func(c *Cluster) { c.Executor = "terraform" }), untested},
-		"another order":              {Results{row}, with(func(c *Cluster) { c.Steps = "scrub set-none" }), untested},
-		"an older kOps":              {Results{row}, with(func(c *Cluster) { c.FirstKops = "1.34" }), "on fake nodes, but not with kOps 1.34."},
-		"an unknown kOps":            {Results{row}, with(func(c *Cluster) { c.FirstKops = "" }), "but not with an unknown kOps version."},
-		"a newer kOps":               {Results{row}, with(func(c *Cluster) { c.LastKops = "1.37" }), "but not with a migration to kOps 1.37."},
-		"three nodes":                {Results{row}, with(func(c *Cluster) { c.ControlPlane = "several" }), "but not with several control-plane nodes."},
-		"a boothook":                 {Results{row}, with(func(c *Cluster) { c.Boothook = "preserve-hosts" }), "but not with the step preserve-hosts."},
-		"two traits":                 {Results{row}, both, "but not with the networking provider calico or an internal load balancer."},
-		"two tests do not add up":    {Results{pass(FakeNodes, calico), pass(RealNodes, internal)}, both, "on fake nodes, but not with an internal load balancer."},
+		"the same cluster":      {Results{scenario}, ordinary, ""},
+		"a smaller cluster":     {Results{scenario}, with(func(c *Cluster) { c.Workers = "1" }), ""},
+		"a row":                 {Results{onFakeNodes(scenario)}, ordinary, "does not cover real nodes or Cilium"},
+		"a fake Cilium":         {Results{pass(with(func(c *Cluster) { c.Networking = "" }))}, ordinary, "does not cover Cilium"},
+		"Cilium with ENI":       {Results{scenario}, with(func(c *Cluster) { c.Networking = "Cilium with ipam: eni" }), "does not cover Cilium with ipam: eni"},
+		"Karpenter":             {Results{scenario}, with(func(c *Cluster) { c.Karpenter = "yes" }), "does not cover Karpenter"},
+		"printed commands":      {Results{scenario}, printed, "does not cover commands that you run yourself"},
+		"only printed commands": {Results{pass(printed)}, ordinary, "does not cover steps that Muster runs itself"},
+		"an unknown kOps":       {Results{scenario}, with(func(c *Cluster) { c.FirstKops = "" }), "does not cover an unknown kOps version"},
+		"a newer kOps":          {Results{scenario, hybridOnGCE}, with(func(c *Cluster) { c.FirstKops = "1.36" }), "does not cover kOps 1.36"},
+		"an upgrade":            {Results{scenario}, with(func(c *Cluster) { c.LastKops = "1.37" }), "does not cover a migration to kOps 1.37"},
+		"three nodes":           {Results{scenario}, several, "does not cover several control-plane nodes"},
+		"a boothook":            {Results{scenario}, with(func(c *Cluster) { c.Boothook = "preserve-hosts" }), "does not cover the step preserve-hosts"},
+		"a large cluster": {
+			Results{scenario}, with(func(c *Cluster) { c.Networking, c.Workers, c.AtOnce = "calico", "1000", "100" }),
+			"does not cover Calico, more than 2 workers or replacing 100 workers at once",
+		},
+		"two tests do not add up": {
+			Results{pass(calico), pass(internal)}, with(func(c *Cluster) { c.Networking, c.Balancer = "calico", "internal" }),
+			"does not cover an internal load balancer",
+		},
+		"the executor counts most":    {Results{scenario, printedCalico}, printed, "does not cover Cilium or one control-plane node"},
+		"a pass on other code":        {Results{onOtherCode(scenario)}, ordinary, "ran on an earlier commit"},
+		"a gap and other code":        {Results{onOtherCode(scenario)}, calico, "does not cover Calico, and ran on an earlier commit"},
+		"an equal test on this code":  {Results{onOtherCode(scenario), scenario}, ordinary, ""},
+		"a failure of another's test": {Results{failedSince(pass(several)), scenario}, ordinary, ""},
 	} {
-		if got, isTested := tt.results.Describe(tt.cluster); !strings.HasSuffix(got, tt.want) || isTested != (tt.want != untested) {
-			t.Errorf("%s: got %q, %t; want it to end with %q", name, got, isTested, tt.want)
+		want := "Tested on an emulated cloud, never in a real account."
+		if tt.want != "" {
+			want += " The closest test " + tt.want + "."
+		}
+
+		if got, isTested := tt.results.Describe(tt.cluster, thisCode); got != want || !isTested {
+			t.Errorf("%s: got %q, %t; want %q", name, got, isTested, want)
 		}
 	}
 }
 
-func TestRemovingARowsPassChangesWhatItsClusterIsTold(t *testing.T) {
+func TestABinaryThatDoesNotKnowItsCodeClaimsNoTestOfIt(t *testing.T) {
+	if got, _ := (Results{scenario}).Describe(ordinary, ""); !strings.HasSuffix(got, "ran on an earlier commit.") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestWhatHasNotPassedIsAWarning(t *testing.T) {
+	const otherSteps, failed = "no test has passed with these steps on this cloud", "the closest test failed on 2027-01-05"
+	neverPassed := failedSince(Result{Nodes: RealNodes, Cluster: printed})
+
+	for name, tt := range map[string]struct {
+		results Results
+		cluster Cluster
+		want    string
+	}{
+		"no result":                {nil, ordinary, otherSteps},
+		"another cloud":            {Results{scenario}, with(func(c *Cluster) { c.Cloud = "gce" }), otherSteps},
+		"Terraform":                {Results{scenario}, with(func(c *Cluster) { c.Executor = "terraform" }), otherSteps},
+		"another order":            {Results{scenario}, with(func(c *Cluster) { c.Steps = "scrub set-none" }), otherSteps},
+		"kOps 1.34":                {Results{scenario}, with(func(c *Cluster) { c.FirstKops = "1.34" }), "no test has passed with a cluster of kOps 1.34"},
+		"the only test has failed": {Results{failedSince(scenario)}, ordinary, failed},
+		"a distant test passes":    {Results{pass(several), failedSince(scenario)}, ordinary, failed},
+		"an equal test passes":     {Results{scenario, failedSince(scenario)}, ordinary, failed},
+		"a test has never passed":  {Results{scenario, neverPassed}, printed, failed},
+	} {
+		want := "Untested: " + tt.want + ". Muster has never run in a real account."
+		if got, isTested := tt.results.Describe(tt.cluster, thisCode); got != want || isTested {
+			t.Errorf("%s: got %q, %t; want %q", name, got, isTested, want)
+		}
+	}
+}
+
+func TestEachRecordedPassCoversItsOwnCluster(t *testing.T) {
 	results, err := Parse(recorded)
 	if err != nil || results.String() != recorded {
 		t.Fatalf("results.tsv is not as command suite writes it: %v", err)
 	}
+
 	for _, r := range results {
-		if r.Nodes != FakeNodes || !r.IsPassing() {
+		if !r.IsPassing() || r.Cluster == (Cluster{}) {
 			continue
 		}
-		sentence, _ := results.Describe(r.Cluster)
-		if without, _ := results.Without(r.Test).Describe(r.Cluster); without == sentence || strings.Contains(sentence, "but not") {
-			t.Errorf("%s: with its pass %q, and without it %q", r.Test, sentence, without)
+
+		want := "never in a real account."
+		if r.Nodes == FakeNodes {
+			want = "does not cover real nodes."
+		}
+		if got, _ := (Results{r}).Describe(r.Cluster, r.Product); !strings.HasSuffix(got, want) {
+			t.Errorf("%s: its cluster is told %q", r.Test, got)
+		}
+		if r.Nodes == FakeNodes && r.Cluster.Networking != "" {
+			t.Errorf("%s names a networking provider, but none runs on fake nodes", r.Test)
 		}
 	}
 }
 
 func TestAClusterIsReadFromItsPlan(t *testing.T) {
 	pl := plan.Plan{Problem: plan.Problem{
-		Cloud: cluster.AWS, Via: plan.Terraform, PreviousKops: "1.34.3", ToKops: kops.Release137, Networking: "calico", InternalBalancer: true,
+		Cloud: cluster.AWS, Via: plan.Terraform, PreviousKops: "1.34.3", ToKops: kops.Release137, MaxAway: 3,
+		Networking: "cilium", VPCPodNetwork: "Cilium with ipam: eni", InternalBalancer: true, Karpenter: true,
 		Groups: []plan.Group{
 			{Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 1}},
-			{Role: cluster.RoleNode, Live: map[string]int{"gossip": 2}},
+			{Role: cluster.RoleNode, Live: map[string]int{"gossip": 30}},
 		},
 	}}
 	for _, id := range []plan.StepID{plan.StepSetNone, plan.StepPreserveHosts, plan.StepScrub} {
 		pl.Steps = append(pl.Steps, plan.Planned{ID: id})
 	}
-	want := Cluster{"aws", "terraform", "1.34", "1.37", "one", "calico", "internal", "preserve-hosts", "set-none scrub"}
-	if got := ClusterOf(pl); got != want {
+
+	want := Cluster{
+		Cloud: "aws", Executor: "terraform", FirstKops: "1.34", LastKops: "1.37", ControlPlane: "one", Workers: "30", AtOnce: "3", Karpenter: "yes",
+		Networking: "Cilium with ipam: eni", Balancer: "internal", Boothook: "preserve-hosts", Steps: "set-none scrub",
+	}
+	if got := ClusterOf(pl, false); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+
+	want.Commands, want.AtOnce = "printed", "1" // kops rolling-update knows no --max-away
+	if got := ClusterOf(pl, true); got != want {
+		t.Errorf("with printed commands, got %+v, want %+v", got, want)
 	}
 }
