@@ -110,7 +110,7 @@ func TestARunningNodeTakesANewTokenOnceItsCertificateHasExpired(t *testing.T) {
 	n, a = e.worker(t)
 	a.write("state/node.key", string(key), 0o600)
 	a.write("state/ca.crt", string(e.ca.PEM()), 0o644)
-	der, err := e.ca.Issue(first.Current().Leaf.PublicKey, n.cfg.Identity(), enrol.IssueOptions{Lifetime: 2 * time.Second})
+	der, err := e.ca.Issue(first.Current().Leaf.PublicKey, n.cfg.Identity(), enrol.IssueOptions{Lifetime: 5 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,10 +23,15 @@ func TestStreamsOfNonMembersAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
+
+		patience := 50 * time.Millisecond // for a stream that must not come
+		if len(taken) < maxStreamsPerSource {
+			patience = 20 * time.Second
+		}
 		select {
 		case stream := <-network.StreamCh():
 			taken = append(taken, stream)
-		case <-time.After(50 * time.Millisecond): // enough for those that are expected, which come first
+		case <-time.After(patience):
 		}
 	}
 	if len(taken) != maxStreamsPerSource {

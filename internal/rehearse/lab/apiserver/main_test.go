@@ -68,6 +68,8 @@ type lab struct {
 	state  string
 	client *tls.Config // with a certificate of the client CA
 	nobody *tls.Config // without
+	// usesPipes means that its servers listen on a [pipeListener], and not on a port.
+	usesPipes bool
 }
 
 func newLab(t *testing.T) *lab {
@@ -136,22 +138,32 @@ func (l *lab) writePEM(t *testing.T, name, kind string, raw []byte) {
 // config returns the configuration of a server that advertises the address.
 func (l *lab) config(t *testing.T, name, advertise string) apiserver.Config {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
 	return apiserver.Config{
-		Name: name, Listener: listener, Advertise: netip.MustParseAddrPort(advertise),
+		Name: name, Listener: l.listen(t), Advertise: netip.MustParseAddrPort(advertise),
 		CertFile: l.path("server.crt"), KeyFile: l.path("server.key"), ClientCAFile: l.path("ca.crt"),
 		StateDir: l.state, UnreadyFile: l.path(name + ".unready"), ShutdownDelay: time.Millisecond,
 		BookmarkInterval: 50 * time.Millisecond,
 	}
 }
 
+func (l *lab) listen(t *testing.T) net.Listener {
+	t.Helper()
+	if l.usesPipes {
+		return newPipeListener()
+	}
+
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return listener
+}
+
 // server is a running server, and a client of it.
 type server struct {
 	lab     *lab
 	address string
+	pipes   *pipeListener // nil if it listens on a port
 	client  *http.Client
 	cancel  context.CancelFunc
 	done    chan error // Run's answer, once
@@ -162,6 +174,7 @@ func (l *lab) run(t *testing.T, cfg apiserver.Config) *server {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &server{lab: l, address: cfg.Listener.Addr().String(), cancel: cancel, done: make(chan error, 1)}
+	s.pipes, _ = cfg.Listener.(*pipeListener)
 	s.client = s.clientWith(t, l.client, false)
 	go func() {
 		s.done <- apiserver.Run(ctx, cfg)
@@ -208,6 +221,9 @@ func (s *server) stop(t *testing.T) {
 // clientWith returns a client that may use HTTP/2.
 func (s *server) clientWith(t *testing.T, tlsCfg *tls.Config, http2 bool) *http.Client {
 	transport := &http.Transport{TLSClientConfig: tlsCfg.Clone(), ForceAttemptHTTP2: http2}
+	if s.pipes != nil {
+		transport.DialContext = s.pipes.dial
+	}
 	t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport}
 }

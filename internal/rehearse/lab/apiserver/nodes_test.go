@@ -110,31 +110,32 @@ func TestANodeLives(t *testing.T) {
 
 func TestANodeWhoseKubeletIsSilentIsUnknown(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	cfg := l.config(t, "one", "10.213.1.1:6443")
-	cfg.NodeTimeout = time.Second
-	s := l.run(t, cfg)
-	var n node
-	s.send(t, s.client, "POST", nodesPath, jsonType, beatBody, &n)
-	for range 3 {
-		time.Sleep(cfg.NodeTimeout / 2)
+	inVirtualTime(t, func(t *testing.T, l *lab) {
+		cfg := l.config(t, "one", "10.213.1.1:6443")
+		cfg.NodeTimeout = time.Second
+		s := l.run(t, cfg)
+		var n node
+		s.send(t, s.client, "POST", nodesPath, jsonType, beatBody, &n)
+		for range 3 {
+			time.Sleep(cfg.NodeTimeout / 2)
+			s.send(t, s.client, "PUT", nodesPath+"/worker/status", jsonType, beatBody, &n)
+			if got := n.condition("Ready"); got != "True KubeletReady" {
+				t.Errorf("Ready is %q while the kubelet posts, want True", got)
+			}
+		}
+		begin := time.Now()
+		eventually(t, "the node is not ready", func() bool {
+			s.get(t, nodesPath+"/worker", &n)
+			return n.condition("Ready") == "Unknown NodeStatusUnknown"
+		})
+		if took := time.Since(begin); took > cfg.NodeTimeout+2*time.Second {
+			t.Errorf("it took %s with a timeout of %s", took, cfg.NodeTimeout)
+		}
 		s.send(t, s.client, "PUT", nodesPath+"/worker/status", jsonType, beatBody, &n)
 		if got := n.condition("Ready"); got != "True KubeletReady" {
-			t.Errorf("Ready is %q while the kubelet posts, want True", got)
+			t.Errorf("Ready is %q once the kubelet posts again, want True", got)
 		}
-	}
-	begin := time.Now()
-	eventually(t, "the node is not ready", func() bool {
-		s.get(t, nodesPath+"/worker", &n)
-		return n.condition("Ready") == "Unknown NodeStatusUnknown"
 	})
-	if took := time.Since(begin); took > cfg.NodeTimeout+2*time.Second {
-		t.Errorf("it took %s with a timeout of %s", took, cfg.NodeTimeout)
-	}
-	s.send(t, s.client, "PUT", nodesPath+"/worker/status", jsonType, beatBody, &n)
-	if got := n.condition("Ready"); got != "True KubeletReady" {
-		t.Errorf("Ready is %q once the kubelet posts again, want True", got)
-	}
 }
 
 func TestRequestsThatAreWrongAreRefused(t *testing.T) {

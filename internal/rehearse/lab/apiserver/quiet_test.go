@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
-	"net/http"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -54,21 +53,27 @@ func (p *pipeListener) dial(ctx context.Context, _, _ string) (net.Conn, error) 
 	}
 }
 
+// inVirtualTime runs a test in a synctest bubble, so that a busy machine cannot change its times.
+func inVirtualTime(t *testing.T, test func(*testing.T, *lab)) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		l.usesPipes = true
+		test(t, l)
+	})
+}
+
+// lockWait is how late a request may be in virtual time. If it finds the lock of the shared state taken, which is a matter of chance, it
+// tries again every 2 ms.
+const lockWait = 100 * time.Millisecond
+
 func TestAQuietWatchLastsForAsLongAsItAsksTo(t *testing.T) {
 	t.Parallel()
 	for _, http2 := range []bool{false, true} {
 		t.Run(fmt.Sprintf("HTTP/2 %t", http2), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t)
-				cfg := l.config(t, "one", "10.213.1.1:6443")
-				cfg.Listener.Close()
-				pipes := newPipeListener()
-				cfg.Listener = pipes
-				one := l.run(t, cfg)
-				transport := &http.Transport{TLSClientConfig: l.nobody, ForceAttemptHTTP2: http2, DialContext: pipes.dial}
-				defer transport.CloseIdleConnections()
+			inVirtualTime(t, func(t *testing.T, l *lab) {
+				one := l.run(t, l.config(t, "one", "10.213.1.1:6443"))
+				client := one.clientWith(t, l.nobody, http2)
 
-				client := &http.Client{Transport: transport}
 				time.Sleep(time.Second) // for the server to be listed
 				var list struct {
 					Metadata struct{ ResourceVersion string }
@@ -95,16 +100,13 @@ func TestAQuietWatchLastsForAsLongAsItAsksTo(t *testing.T) {
 				}
 				watch := &watching{response.Body, json.NewDecoder(response.Body)}
 				time.Sleep(30 * time.Second) // much longer than any deadline of the server
-				two := l.config(t, "two", "10.213.1.2:6443")
-				two.Listener.Close()
-				two.Listener = newPipeListener()
-				l.run(t, two)
+				l.run(t, l.config(t, "two", "10.213.1.2:6443"))
 				got := watch.next(t)
 				if want := []string{"10.213.1.1", "10.213.1.2"}; got.Type != "MODIFIED" || !cmp.Equal(got.Object.addresses(), want) {
 					t.Errorf("event %+v after half a minute, want MODIFIED with %v", got, want)
 				}
 				watch.drain(t)
-				if took := time.Since(begin); took != time.Minute {
+				if took := time.Since(begin); took < time.Minute || took > time.Minute+lockWait {
 					t.Errorf("the watch lasted %s, want the minute that it asked for", took)
 				}
 				one.cancel()

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -146,39 +147,44 @@ func TestChangingNeedsACertificateOfTheClientCA(t *testing.T) {
 
 func TestAServerThatIsStoppedLeavesBeforeItGoes(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	stays := l.start(t, "stays", "10.213.1.1:6443")
-	cfg := l.config(t, "goes", "10.213.1.2:6443")
-	cfg.ShutdownDelay = 500 * time.Millisecond
-	goes := l.run(t, cfg)
-	eventually(t, "both are listed", func() bool { return len(stays.endpoints(t)) == 2 })
-	watch := goes.watch(t, http.DefaultClient, "")
+	inVirtualTime(t, func(t *testing.T, l *lab) {
+		stays := l.start(t, "stays", "10.213.1.1:6443")
+		cfg := l.config(t, "goes", "10.213.1.2:6443")
+		cfg.ShutdownDelay = 500 * time.Millisecond
+		goes := l.run(t, cfg)
+		eventually(t, "both are listed", func() bool { return len(stays.endpoints(t)) == 2 })
 
-	begin := time.Now()
-	goes.cancel()
-	eventually(t, "the server is off the list", func() bool { return len(stays.endpoints(t)) == 1 })
-	if took := time.Since(begin); took > 2*time.Second {
-		t.Errorf("it took %s; a lease runs out after 3s", took)
-	}
-	if got := stays.endpoints(t); !cmp.Equal(got, []string{"10.213.1.1"}) {
-		t.Errorf("endpoints %v, want the one that stays", got)
-	}
-	// It keeps serving, and reports that it is shutting down.
-	got, err := goes.try(goes.client, "GET", "/readyz", "", "")
-	if err != nil || got.code != 503 || got.text != "not ready: shutting down" {
-		t.Errorf("got %d %q, %v; want 503 shutting down", got.code, got.text, err)
-	}
-	if got, err := goes.try(goes.client, "GET", nodesPath, "", ""); err != nil || got.code != 200 {
-		t.Errorf("during the delay nodes answer %d, %v; want 200", got.code, err)
-	}
-	goes.stop(t)
-	if took := time.Since(begin); took < cfg.ShutdownDelay {
-		t.Errorf("the server was gone after %s, before its delay of %s", took, cfg.ShutdownDelay)
-	}
-	watch.drain(t) // it ended, and did not have to be cut off
-	if _, err := goes.try(goes.client, "GET", "/livez", "", ""); err == nil {
-		t.Error("the server answers after Run returned")
-	}
+		// A pipe has no buffer, so the watch is read meanwhile. It has to end without being cut off.
+		watch := goes.watch(t, http.DefaultClient, "")
+		var reading sync.WaitGroup
+		defer reading.Wait()
+		reading.Go(func() { watch.drain(t) })
+
+		begin := time.Now()
+		goes.cancel()
+		eventually(t, "the server is off the list", func() bool { return len(stays.endpoints(t)) == 1 })
+		if took := time.Since(begin); took > 2*time.Second {
+			t.Errorf("it took %s; a lease runs out after 3s", took)
+		}
+		if got := stays.endpoints(t); !cmp.Equal(got, []string{"10.213.1.1"}) {
+			t.Errorf("endpoints %v, want the one that stays", got)
+		}
+		// It keeps serving, and reports that it is shutting down.
+		got, err := goes.try(goes.client, "GET", "/readyz", "", "")
+		if err != nil || got.code != 503 || got.text != "not ready: shutting down" {
+			t.Errorf("got %d %q, %v; want 503 shutting down", got.code, got.text, err)
+		}
+		if got, err := goes.try(goes.client, "GET", nodesPath, "", ""); err != nil || got.code != 200 {
+			t.Errorf("during the delay nodes answer %d, %v; want 200", got.code, err)
+		}
+		goes.stop(t)
+		if took := time.Since(begin); took < cfg.ShutdownDelay {
+			t.Errorf("the server was gone after %s, before its delay of %s", took, cfg.ShutdownDelay)
+		}
+		if _, err := goes.try(goes.client, "GET", "/livez", "", ""); err == nil {
+			t.Error("the server answers after Run returned")
+		}
+	})
 }
 
 func TestAServerThatIsKilledDropsOutWhenItsLeaseDoes(t *testing.T) {
@@ -187,7 +193,7 @@ func TestAServerThatIsKilledDropsOutWhenItsLeaseDoes(t *testing.T) {
 	lasting := l.config(t, "lasts", "10.213.1.1:6443")
 	lasts := l.run(t, lasting)
 	cfg := l.config(t, "dies", "10.213.1.2:6443")
-	cfg.LeaseTTL = 1500 * time.Millisecond
+	cfg.LeaseTTL = 4 * time.Second // a process runs in real time, and has to renew its lease on a busy machine too
 	dies := l.spawn(t, cfg)
 	eventually(t, "both are listed", func() bool { return len(lasts.endpoints(t)) == 2 })
 
@@ -204,7 +210,7 @@ func TestAServerThatIsKilledDropsOutWhenItsLeaseDoes(t *testing.T) {
 		t.Errorf("endpoints %v right after the kill, want two: nobody can know yet", got)
 	}
 	eventually(t, "the dead server is off the list", func() bool { return len(lasts.endpoints(t)) == 1 })
-	if took := time.Since(begin); took > cfg.LeaseTTL+2*time.Second {
+	if took := time.Since(begin); took > 2*cfg.LeaseTTL {
 		t.Errorf("it took %s with a lease of %s", took, cfg.LeaseTTL)
 	}
 

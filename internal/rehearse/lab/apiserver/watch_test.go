@@ -213,11 +213,12 @@ func TestAWatchGoesOnFromWhatIsKnown(t *testing.T) {
 
 func TestAWatchEndsWhenItsTimeIsOver(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	one := l.start(t, "one", "10.213.1.1:6443")
-	begin := time.Now()
-	one.watch(t, http.DefaultClient, "&timeoutSeconds=1").drain(t)
-	if took := time.Since(begin); took < time.Second || took > 5*time.Second {
-		t.Errorf("a watch of one second took %s", took)
-	}
+	inVirtualTime(t, func(t *testing.T, l *lab) {
+		one := l.start(t, "one", "10.213.1.1:6443")
+		begin := time.Now()
+		one.watch(t, http.DefaultClient, "&timeoutSeconds=1").drain(t)
+		if took := time.Since(begin); took < time.Second || took > time.Second+lockWait {
+			t.Errorf("a watch of one second took %s", took)
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -21,7 +22,10 @@ const node = "i-0old"
 // cluster has one node with a pod of each kind that matters to a drain.
 func cluster(t *testing.T) *kubetest.Server {
 	t.Helper()
-	s := kubetest.Start(t)
+	return putPods(kubetest.Start(t))
+}
+
+func putPods(s *kubetest.Server) *kubetest.Server {
 	s.PutNode(kubetest.ReadyNode(node, "us-east-1a"))
 	s.PutPod(kubetest.RunningPod("shop", "web-1", node, "web", map[string]string{"app": "web"}))
 	s.PutPod(kubetest.RunningPod("shop", "web-2", "i-0other", "web", map[string]string{"app": "web"}))
@@ -65,36 +69,37 @@ func TestADrainEvictsAllButStaticPods(t *testing.T) {
 }
 
 func TestABudgetThatNeverAllowsADisruptionEndsTheDrainAtItsDeadlineAndIsNamed(t *testing.T) {
-	s := cluster(t)
-	// The server asks to be left alone for ten seconds, and client-go obeys on its
-	// own: what bounds the drain is our deadline all the same.
-	s.PutBudget(budget(0), 10)
-	c := config(t, s)
-	c.Timeout = 500 * time.Millisecond
-	began := time.Now()
-	err := drain.Node(t.Context(), c, node, func(string) {})
-	var blocked *drain.BlockedError
-	if !errors.As(err, &blocked) {
-		t.Fatalf("got %v, want a drain that is blocked", err)
-	}
-	if took := time.Since(began); took > 8*time.Second {
-		t.Errorf("it took %v, as long as the server asked for", took)
-	}
-	want := []drain.BlockedPod{{Pod: "shop/web-1", Budget: "shop/web"}}
-	if diff := cmp.Diff(want, blocked.Pods); diff != "" {
-		t.Errorf("what holds it (-want +got):\n%s", diff)
-	}
-	for _, part := range []string{"drain node " + node, "shop/web-1", "PodDisruptionBudget shop/web", "timed out after 500 ms"} {
-		if !strings.Contains(err.Error(), part) {
-			t.Errorf("%q does not say %q", err, part)
+	synctest.Test(t, func(t *testing.T) {
+		s := putPods(kubetest.New())
+		// The server asks to be left alone for ten seconds, and client-go obeys on its
+		// own: what bounds the drain is our deadline all the same.
+		s.PutBudget(budget(0), 10)
+		c := drain.Config{Client: kubetest.ClientBy(t, "", s), Timeout: 500 * time.Millisecond, RetryInterval: 20 * time.Millisecond}
+		began := time.Now()
+		err := drain.Node(t.Context(), c, node, func(string) {})
+		var blocked *drain.BlockedError
+		if !errors.As(err, &blocked) {
+			t.Fatalf("got %v, want a drain that is blocked", err)
 		}
-	}
-	if err := drain.Uncordon(t.Context(), c.Client, node); err != nil {
-		t.Fatal(err)
-	}
-	if n := s.Node(node); n.Spec.Unschedulable || len(n.Annotations) > 0 || len(n.Labels) > 0 {
-		t.Errorf("after uncordon the node is %+v %+v", n.ObjectMeta, n.Spec)
-	}
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("it took %v with a deadline of %v", took, c.Timeout)
+		}
+		want := []drain.BlockedPod{{Pod: "shop/web-1", Budget: "shop/web"}}
+		if diff := cmp.Diff(want, blocked.Pods); diff != "" {
+			t.Errorf("what holds it (-want +got):\n%s", diff)
+		}
+		for _, part := range []string{"drain node " + node, "shop/web-1", "PodDisruptionBudget shop/web", "timed out after 500 ms"} {
+			if !strings.Contains(err.Error(), part) {
+				t.Errorf("%q does not say %q", err, part)
+			}
+		}
+		if err := drain.Uncordon(t.Context(), c.Client, node); err != nil {
+			t.Fatal(err)
+		}
+		if n := s.Node(node); n.Spec.Unschedulable || len(n.Annotations) > 0 || len(n.Labels) > 0 {
+			t.Errorf("after uncordon the node is %+v %+v", n.ObjectMeta, n.Spec)
+		}
+	})
 }
 
 func TestADrainEndsWhenItsNodeDisappears(t *testing.T) {
