@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +23,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
@@ -69,6 +71,8 @@ type Call struct {
 	Version string `json:"version"`
 	// Args lack --state.
 	Args []string `json:"args"`
+	// Spec tells apart the calls that differ only in their copy of the spec; see [Recording.describeSpec].
+	Spec string `json:"spec,omitempty"`
 	// Output is both standard output and standard error, without klog's lines of the level Info, as indexes of [Recording.Paragraphs].
 	Output []int `json:"output"`
 	// Failure is how the process has ended; empty if it has succeeded.
@@ -78,9 +82,9 @@ type Call struct {
 // Of an add-on's diff with more than maxAddonDiff bytes, only the first lines are kept. That of cert-manager has its whole manifest, 2.8 MB.
 const maxAddonDiff, keptAddonLines = 256 << 10, 200
 
-// AddCall adds a run of kops, which has ended with err.
+// AddCall adds a run of kops, which has ended with err. Its copy of the spec must still exist.
 func (r *Recording) AddCall(version string, args []string, output string, err error) {
-	call := Call{Version: version, Args: withoutState(args)}
+	call := r.newCall(version, args)
 	for paragraph := range strings.SplitAfterSeq(output, "\n\n") {
 		if strings.HasPrefix(paragraph, "  AddonManifest/") {
 			paragraph = r.shortenAddonDiff(paragraph)
@@ -109,6 +113,35 @@ func (r *Recording) shortenAddonDiff(paragraph string) string {
 		return strings.Join(lines[:keptAddonLines], "") + "\n"
 	}
 	return paragraph
+}
+
+// newCall returns a call without its result.
+func (r *Recording) newCall(version string, args []string) Call {
+	return Call{Version: version, Args: withoutState(args), Spec: r.describeSpec(args)}
+}
+
+func (c Call) asksTheSameAs(other Call) bool {
+	return c.Version == other.Version && slices.Equal(c.Args, other.Args) && c.Spec == other.Spec
+}
+
+// describeSpec returns the DNS type and the load balancer's class in the copy of the spec that kops is given; empty without a copy.
+func (r *Recording) describeSpec(args []string) string {
+	at := slices.Index(args, "--state")
+	if at < 0 {
+		return ""
+	}
+
+	manifest, err := os.ReadFile(filepath.Join(strings.TrimPrefix(args[at+1], "file://"), r.Cluster, "config"))
+	if err != nil {
+		return err.Error()
+	}
+	spec, err := cluster.ParseKopsSpec(manifest)
+	if err != nil {
+		return err.Error()
+	}
+
+	dns, class := spec.Cluster.At("topology", "dns", "type"), spec.Cluster.At("api", "loadBalancer", "class")
+	return fmt.Sprintf("dns=%s class=%s", dns.Text(), class.Text())
 }
 
 // withoutState returns the arguments of kops without --state, which names a temporary copy of the spec.
@@ -144,10 +177,10 @@ func (r *Recording) Replay(ctx context.Context) (verdict.Verdict, error) {
 		return &kopsbin.Kops{Path: "kops", Version: version, State: r.State, Start: func(_ context.Context, args []string, out io.Writer) error {
 			mu.Lock()
 			defer mu.Unlock()
-			args = withoutState(args)
-			at := slices.IndexFunc(left, func(c Call) bool { return c.Version == version && slices.Equal(c.Args, args) })
+			asked := r.newCall(version, args)
+			at := slices.IndexFunc(left, asked.asksTheSameAs)
 			if at < 0 {
-				unrecorded = errors.Join(unrecorded, fmt.Errorf("the recording has no such call of kOps %s, or no further one: %q", version, args))
+				unrecorded = errors.Join(unrecorded, fmt.Errorf("the recording has no such call, or no further one: %+v", asked))
 				return unrecorded
 			}
 			call := left[at]

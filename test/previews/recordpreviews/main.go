@@ -16,6 +16,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	opencloud "github.com/muster-dev/muster/internal/cluster/cloud/open"
@@ -27,7 +28,7 @@ import (
 )
 
 func main() {
-	r := &recorder{previews.Recording{Cluster: os.Getenv("KOPS_CLUSTER_NAME"), State: os.Getenv("KOPS_STATE_STORE")}}
+	r := &recorder{Recording: previews.Recording{Cluster: os.Getenv("KOPS_CLUSTER_NAME"), State: os.Getenv("KOPS_STATE_STORE")}}
 	migrating := flag.String("kops", "", "the `binary` that migrates")
 	old := flag.String("old-kops", "", "the `binary` that has last updated the cluster")
 	flag.StringVar(&r.Refusal, "refusal", "", "a part of the `reason` for which Muster has to refuse the cluster")
@@ -38,7 +39,10 @@ func main() {
 	}
 }
 
-type recorder struct{ previews.Recording }
+type recorder struct {
+	mu sync.Mutex // guards the calls, since previews run at once
+	previews.Recording
+}
 
 // record writes the file whatever the verdict is, and also if a preview fails, so that the output of kOps can be read.
 func (r *recorder) record(ctx context.Context, migratingPath, oldPath, file string) error {
@@ -124,6 +128,9 @@ func (r *recorder) openKops(ctx context.Context, path string) (*kopsbin.Kops, er
 	k.Start = func(ctx context.Context, args []string, out io.Writer) error {
 		var output strings.Builder
 		err := start(ctx, args, io.MultiWriter(out, &output))
+
+		r.mu.Lock()
+		defer r.mu.Unlock()
 		r.AddCall(k.Version, args, infoLine.ReplaceAllString(output.String(), ""), err)
 		return err
 	}
