@@ -11,14 +11,11 @@ import (
 	"compress/gzip"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -166,34 +163,6 @@ func Read(path string) (r Recording, _ error) {
 		return r, fmt.Errorf("read %s: %w", path, err)
 	}
 	return r, nil
-}
-
-// Replay is [Recording.Ask] with the recorded output of kOps. Each recorded call answers once, and any other call is an error.
-func (r *Recording) Replay(ctx context.Context) (verdict.Verdict, error) {
-	var mu sync.Mutex // guards the next two variables
-	var unrecorded error
-	left := slices.Clone(r.Calls)
-	binary := func(version string) *kopsbin.Kops {
-		return &kopsbin.Kops{Path: "kops", Version: version, State: r.State, Start: func(_ context.Context, args []string, out io.Writer) error {
-			mu.Lock()
-			defer mu.Unlock()
-			asked := r.newCall(version, args)
-			at := slices.IndexFunc(left, asked.asksTheSameAs)
-			if at < 0 {
-				unrecorded = errors.Join(unrecorded, fmt.Errorf("the recording has no such call, or no further one: %+v", asked))
-				return unrecorded
-			}
-			call := left[at]
-			left = slices.Delete(left, at, at+1)
-			output := strings.Join(lists.Map(call.Output, func(i int) string { return r.Paragraphs[i] }), "")
-			if _, err := io.WriteString(out, output); err != nil || call.Failure == "" {
-				return err
-			}
-			return errors.New(call.Failure)
-		}}
-	}
-	v, err := r.Ask(ctx, binary(r.Kops), binary(r.OldKops))
-	return v, errors.Join(err, unrecorded)
 }
 
 // Ask plans the migration of the recorded cluster, and has two binaries of kOps preview it, as a dry run does.

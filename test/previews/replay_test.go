@@ -105,9 +105,11 @@ func TestACallThatWasNotRecordedFailsTheReplay(t *testing.T) {
 	r, err := Read("testdata/hetzner" + Extension)
 	must(t, err)
 	r.Calls = r.Calls[:len(r.Calls)-1]
-	if _, err := r.Replay(t.Context()); err == nil || !strings.Contains(err.Error(), "no such call") {
-		t.Errorf("the replay ends with %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		if _, err := r.Replay(t.Context()); err == nil || !strings.Contains(err.Error(), "no such call") {
+			t.Errorf("the replay ends with %v", err)
+		}
+	})
 }
 
 func must(t *testing.T, err error) {

@@ -211,7 +211,7 @@ func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error 
 	if ready != 0 {
 		answer := readiness{Readiness: audit.ReadyFor(v.Input, v.Report, ready)}
 		if kops != nil {
-			if err := answer.addKopsPreview(ctx, kops, v.Input); err != nil {
+			if err := answer.addKopsPreview(ctx, s, kops, v.Input); err != nil {
 				return err
 			}
 		}

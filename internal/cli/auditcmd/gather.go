@@ -54,9 +54,9 @@ func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepte
 		return v, nil, err
 	}
 	seen.Version = cmp.Or(o.version, seen.Version)
-	if console.IsTerminal(s.Err) {
-		fmt.Fprintf(s.Err, "muster: checking %s ...\n", seen.Spec.Name)
-	}
+
+	wait := s.BeginWait("Auditing " + seen.Spec.Name)
+	defer wait.End()
 	ask := verdict.Options{
 		API: o.kube, Contexts: o.contexts(), Reader: o.Shell(), FindKops: verdict.InstalledKops(ctx),
 		Accepted: accepted, NoProbes: o.more.NoProbes, Amend: amend,
@@ -65,6 +65,7 @@ func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepte
 		if ask.Preview, err = o.preparePreview(ctx, s, seen, namedKops); err != nil {
 			return v, nil, err
 		}
+		ask.Preview.Progress = wait.Show
 	}
 	v, err = verdict.Of(ctx, seen, ask)
 	return v, o.readError(seen, v), err

@@ -41,7 +41,10 @@ func (o auditOptions) findKops(ctx context.Context, release kops.Release) (*kops
 }
 
 // addKopsPreview adds the result of a kOps dry run on the current spec. It fails only if ctx ends.
-func (r *readiness) addKopsPreview(ctx context.Context, kops *kopsbin.Kops, in audit.Input) error {
+func (r *readiness) addKopsPreview(ctx context.Context, s console.Streams, kops *kopsbin.Kops, in audit.Input) error {
+	wait := s.BeginWait("kOps is previewing today's spec (1 preview left)")
+	defer wait.End()
+
 	p, err := preview.Run(ctx, kops, preview.Request{Cluster: in.Spec.Name, Update: plan.Update{Overrides: in.Shell().LifecycleOverrides}})
 	var refused *preview.RefusedError
 	switch {

@@ -2,7 +2,6 @@ package cmdflags
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -36,9 +35,9 @@ func (f Audit) Probe(ctx context.Context, s console.Streams, in *audit.Input) er
 	if in.Cloud == nil || f.NoProbes {
 		return nil
 	}
-	if console.IsTerminal(s.Err) {
-		fmt.Fprintf(s.Err, "muster: reading the serving certificates of %s ...\n", in.Spec.Name)
-	}
+
+	wait := s.BeginWait("Reading the serving certificates of " + in.Spec.Name)
+	defer wait.End()
 	probing, cancel := context.WithTimeout(ctx, probesTimeout)
 	defer cancel()
 	probes := probe.Run(probing, *in, probe.Config{})

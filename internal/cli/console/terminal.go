@@ -17,8 +17,9 @@ type Terminal struct {
 	file         *os.File
 	lineBuffered bool
 
-	mu   sync.Mutex // guards rest
-	rest []byte     // a line without its end
+	mu     sync.Mutex // guards the fields below
+	rest   []byte     // a line without its end
+	status status
 }
 
 // Messages returns the writer for standard error. It sanitizes the text, and shows each write at once, as a question
@@ -92,7 +93,7 @@ func (t *Terminal) Write(p []byte) (int, error) {
 	if !bytes.ContainsAny(text, "\r\x1b") {
 		text = []byte(fitToWidth(string(text), max(columnsOf(t.file), minPageWidth)))
 	}
-	if _, err := t.file.Write(text); err != nil {
+	if err := t.writeAboveStatus(text); err != nil {
 		return 0, err
 	}
 	return len(p), nil

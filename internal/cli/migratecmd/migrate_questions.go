@@ -65,6 +65,9 @@ func (m *migration) askOrRefuse(ctx context.Context, v verdict.Verdict) error {
 
 // keep makes the command go on with the edits and the lifecycle overrides of some questions.
 func (m *migration) keep(ctx context.Context, v verdict.Verdict, questions []change.Question) error {
+	wait := m.s.BeginWait("Applying your answers to a copy of the spec")
+	defer wait.End()
+
 	edited, overrides, err := v.Keep(ctx, m.store, questions)
 	if err != nil {
 		return fmt.Errorf("edit a copy of the spec: %w; nothing was changed", err)

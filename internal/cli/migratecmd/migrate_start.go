@@ -83,19 +83,27 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 // proposeOrAsk proposes the plan of a verdict, unless something blocks it. It returns [errAnswered] if the operator has answered for that.
 func (m *migration) proposeOrAsk(ctx context.Context, seen *observe.Cluster, v verdict.Verdict, runs int, missing []wantedKops) error {
 	if !v.CanStart() {
-		p := change.Options{Store: m.store, Overrides: m.reader().LifecycleOverrides, Say: m.reporter(m.s).Say}
-		if m.flags.KopsBefore != "" {
-			p.OldKops, _, _ = runner.BackendsOf(ctx).Kops(ctx, m.flags.KopsBefore, m.State) // a run reports a binary that does not work
-		}
-		if m.replaceCredentials {
-			p.NewCredentials = runner.BackendsOf(ctx).Getenv
-		}
-		v.AddDriftOfFixes(ctx, seen, p, m.accepted)
+		m.addDriftOfFixes(ctx, seen, &v)
 		return m.askOrRefuse(ctx, v)
 	}
 	v.Plan.BinaryVersion = daemon.Version()
 	unbegun := runner.History{Plan: plan.NewFile(v.Plan, v.Facts), Position: runner.Position{Runs: runs}}
 	return m.propose(ctx, seen, v, unbegun, missing)
+}
+
+// addDriftOfFixes is [verdict.Verdict.AddDriftOfFixes] with the command's flags.
+func (m *migration) addDriftOfFixes(ctx context.Context, seen *observe.Cluster, v *verdict.Verdict) {
+	wait := m.s.BeginWait("Checking the fixes of the blockers")
+	defer wait.End()
+
+	p := change.Options{Store: m.store, Overrides: m.reader().LifecycleOverrides, Progress: wait.Show}
+	if m.flags.KopsBefore != "" {
+		p.OldKops, _, _ = runner.BackendsOf(ctx).Kops(ctx, m.flags.KopsBefore, m.State) // a run reports a binary that does not work
+	}
+	if m.replaceCredentials {
+		p.NewCredentials = runner.BackendsOf(ctx).Getenv
+	}
+	v.AddDriftOfFixes(ctx, seen, p, m.accepted)
 }
 
 // observeWithAnswers reads the cluster again, as the edits that the operator has chosen will leave it.
@@ -149,6 +157,9 @@ func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict
 	if o.Ask, err = m.planOptions(); err != nil {
 		return v, err
 	}
+
+	wait := m.s.BeginWait("Auditing the cluster, and planning its migration")
+	defer wait.End()
 	if v, err = verdict.Of(ctx, seen, o); err == nil && v.IsUsageError() {
 		err = console.UsageError{Err: v.PlanErr}
 	}

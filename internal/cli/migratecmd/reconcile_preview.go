@@ -42,9 +42,9 @@ func (d dryRun) refusal() error {
 // preview returns what a run would do, and what keeps it from starting.
 func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, r openRun) (dryRun, error) {
 	cfg := r.Config()
-	if cfg.Direction == journal.Back {
-		o.reporter(s).Busy("planning the rollback")
-	}
+	wait := s.BeginWait("Working out what each step would do")
+	defer wait.End()
+
 	p, err := r.Preview(ctx, o.shadow)
 	if err == nil {
 		err = addSpecDiffs(ctx, &p.Preview, cfg)

@@ -112,7 +112,10 @@ func (o *reconcileOptions) openRun(cmd *cobra.Command, s console.Streams, q runn
 	if q.Wait = o.wait; !cmd.Flags().Changed("wait") {
 		q.Wait = console.IsTerminal(s.Err)
 	}
-	if r.Runner, err = runner.Open(cmd.Context(), q, runner.BackendsOf(cmd.Context()), o.reporter(s)); err != nil {
+
+	checks := checkReporter{o.reporter(s), s.BeginWait("Checking the cluster")}
+	defer checks.wait.End()
+	if r.Runner, err = runner.Open(cmd.Context(), q, runner.BackendsOf(cmd.Context()), checks); err != nil {
 		return r, err
 	}
 	return r, o.flags.keepContext(r.Config().Shell.Context)
@@ -134,11 +137,13 @@ func (r reporter) Warn(text string) {
 	*r.warnings = append(*r.warnings, text)
 }
 
-func (r reporter) Busy(doing string) {
-	if console.IsTerminal(r.w) {
-		fmt.Fprintf(r.w, "muster: %s ...\n", doing)
-	}
+// A checkReporter is a reporter that also shows what the runner is waiting for.
+type checkReporter struct {
+	reporter
+	wait *console.Wait
 }
+
+func (r checkReporter) Busy(doing string) { r.wait.Show(doing) }
 
 // finish prints how a run has ended, and returns the error that the exit code comes from.
 func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, r openRun, result reconcile.Result, err error) error {

@@ -53,9 +53,11 @@ muster reconcile refuses to start the plan.
 			if err != nil {
 				return err
 			}
+			wait := s.BeginWait("Auditing the cluster, and planning its migration")
 			v, err := verdict.Of(cmd.Context(), seen, verdict.Options{
 				Ask: ask, API: via, NoProbes: true, Reader: flags.Shell(), FindKops: verdict.InstalledKops(cmd.Context()),
 			})
+			wait.End()
 			if err = cmp.Or(err, v.PlanErr); errors.Is(err, cloud.ErrUsage) {
 				return console.UsageError{Err: err}
 			}

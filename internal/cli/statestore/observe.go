@@ -3,7 +3,6 @@ package statestore
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -26,7 +25,9 @@ func (f *Flags) Observe(ctx context.Context, s console.Streams, timeout time.Dur
 	if err != nil {
 		return nil, err
 	}
+	wait := s.BeginWait("Reading " + f.Name + " from the state store")
 	seen, err := observe.ReadStore(reading, st, f.Name)
+	wait.End()
 	if errors.Is(err, cloud.ErrUsage) {
 		err = console.UsageError{Err: err}
 	}
@@ -48,9 +49,9 @@ func ObserveCloud(ctx context.Context, s console.Streams, c *observe.Cluster, ti
 		c.CloudError = err
 		return nil
 	}
-	if console.IsTerminal(s.Err) {
-		fmt.Fprintf(s.Err, "muster: reading %s from %s ...\n", c.Spec.Name, c.Spec.Cloud)
-	}
+
+	wait := s.BeginWait("Reading " + c.Spec.Name + " from its cloud")
+	defer wait.End()
 	observing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := c.Observe(observing, provider); err != nil {

@@ -25,36 +25,59 @@ func ReviewToday(ctx context.Context, m Migration) (_ []audit.Drift, ok bool) {
 	return r.Found.Drift, true
 }
 
-// reviewBaseline adds to a what the kOps that last updated the cluster would change without a migration. If that kOps cannot tell, it
-// notes why.
+// todaysSpec is the subject of a baseline's preview.
+const todaysSpec = "today's spec"
+
+// A pendingBaseline is the review of what the kOps that last updated the cluster would change without a migration. It is zero if the plan
+// needs none.
+type pendingBaseline struct {
+	review *pendingReview
+	// whyNone says why no kOps can tell.
+	whyNone string
+}
+
+// reviewBaseline is [planReview.finishBaseline] for a baseline that runs alone.
 func (r *planReview) reviewBaseline(ctx context.Context, a *answers) error {
+	batch := preview.NewBatch(ctx, r.Progress)
+	defer batch.Close()
+	return r.finishBaseline(ctx, r.startBaseline(ctx, batch, todaysSpec), a)
+}
+
+func (r *planReview) startBaseline(ctx context.Context, batch *preview.Batch, subject string) pendingBaseline {
 	updates := func(s plan.Planned) bool { return r.Plan.Problem.Updates(s.ID) != nil }
 	kopsUpdates := r.Plan.Problem.Via != plan.Terraform && slices.ContainsFunc(r.Plan.Steps, updates)
 	if r.Kops != nil && !kopsUpdates {
-		return nil
+		return pendingBaseline{}
 	}
 
 	if r.hasBegunToMigrate() {
-		r.noteNoBaseline("the cluster is partly migrated, so no kOps can tell such changes from the rest of the migration")
-		return nil
+		return pendingBaseline{whyNone: "the cluster is partly migrated, so no kOps can tell such changes from the rest of the migration"}
 	}
 	last := r.findLastKops(ctx)
 	if last == nil {
-		r.noteNoBaseline("pass kOps " + r.Seen.Version + " with --kops-before")
+		return pendingBaseline{whyNone: "pass kOps " + r.Seen.Version + " with --kops-before"}
+	}
+
+	update := Update{Kops: last, Edits: preview.Edits{Objects: r.revertUnappliedNone()}}
+	return pendingBaseline{review: r.reviewer.start(batch, subject, update)}
+}
+
+// finishBaseline adds a baseline to a, or notes why there is none.
+func (r *planReview) finishBaseline(ctx context.Context, pending pendingBaseline, a *answers) error {
+	if pending.whyNone != "" {
+		const what = "all that was changed by hand, which an update undoes, beyond rules, attached policies and sizes: "
+		r.Found.NotChecked = append(r.Found.NotChecked, what+pending.whyNone)
+	}
+	if pending.review == nil {
 		return nil
 	}
 
-	baseline, err := r.reviewer.Review(ctx, Update{Kops: last, Edits: preview.Edits{Objects: r.revertUnappliedNone()}})
+	baseline, err := r.reviewer.finish(ctx, pending.review)
 	if err != nil {
-		return fmt.Errorf("what kOps %s would change without the migration: %w", last.Version, err)
+		return fmt.Errorf("what kOps %s would change without the migration: %w", pending.review.update.Kops.Version, err)
 	}
 	a.baseline, a.hasBaseline = baseline, true
 	return nil
-}
-
-func (r *planReview) noteNoBaseline(why string) {
-	const what = "all that was changed by hand, which an update undoes, beyond rules, attached policies and sizes: "
-	r.Found.NotChecked = append(r.Found.NotChecked, what+why)
 }
 
 // revertUnappliedNone returns the edit that gives a spec its DNS type back, if somebody has set None and has not applied that.

@@ -107,24 +107,33 @@ func (r *planReview) candidates(c drift.Change, a answers) (fixes []remedy.Fix) 
 // trial implements [remedy.Trial] with the checks that the operator's next command would make after following some fixes.
 func (r *planReview) trial(ctx context.Context, fixes []remedy.Fix) iter.Seq2[[]drift.Change, error] {
 	return func(yield func([]drift.Change, error) bool) {
-		if r.Say != nil {
-			r.Say("Trying " + describeTrial(fixes) + ".")
-		}
-
-		var a answers
+		tried := describeFixes(fixes)
+		r.Progress("Trying " + tried + " on a copy of the spec")
 		fixed, err := r.with(ctx, fixes)
-		if err == nil {
-			err = fixed.reviewBaseline(ctx, &a)
-		}
 		if err != nil {
 			yield(nil, err)
 			return
 		}
-		if !yield(fixed.blocking(a), nil) || r.Kops == nil {
+
+		batch := preview.NewBatch(ctx, r.Progress)
+		defer batch.Close()
+
+		baseline := fixed.startBaseline(ctx, batch, todaysSpec+" with "+tried)
+		var migration *pendingReview
+		if r.Kops != nil {
+			migration = fixed.reviewer.start(batch, "the migration with "+tried, fixed.migrationUpdate())
+		}
+
+		var a answers
+		if err := fixed.finishBaseline(ctx, baseline, &a); err != nil {
+			yield(nil, err)
+			return
+		}
+		if !yield(fixed.blocking(a), nil) || migration == nil {
 			return
 		}
 
-		a.migration, err = fixed.reviewer.Review(ctx, fixed.migrationUpdate())
+		a.migration, err = fixed.reviewer.finish(ctx, migration)
 		if err != nil {
 			yield(nil, err)
 			return
@@ -138,11 +147,11 @@ func (r *planReview) trial(ctx context.Context, fixes []remedy.Fix) iter.Seq2[[]
 	}
 }
 
-func describeTrial(fixes []remedy.Fix) string {
+func describeFixes(fixes []remedy.Fix) string {
 	if len(fixes) == 1 {
-		return "a fix on a copy of the spec"
+		return "a fix"
 	}
-	return fmt.Sprintf("%d fixes on a copy of the spec", len(fixes))
+	return fmt.Sprintf("%d fixes", len(fixes))
 }
 
 func (r *planReview) blocking(a answers) (all []drift.Change) {

@@ -39,8 +39,8 @@ type Options struct {
 	Overrides string
 	// NewCredentials is as in [Reviewer].
 	NewCredentials func(variable string) string
-	// Say is called with a line before each trial of some fixes. It may be nil.
-	Say func(line string)
+	// Progress is told what the review is waiting for, such as a preview. It may be nil, and is called by one goroutine at a time.
+	Progress func(doing string)
 }
 
 // A Migration is a plan, with what is known of its cluster.
@@ -114,6 +114,9 @@ func ReviewPlan(ctx context.Context, m Migration) (Forecast, error) {
 
 func newPlanReview(m Migration) *planReview {
 	r := &planReview{Migration: m}
+	if r.Progress == nil {
+		r.Progress = func(string) {}
+	}
 	r.Input.Now, r.Input.Inspection.Previews = time.Now(), audit.Previews{}
 
 	r.reviewer = &Reviewer{Seen: m.Seen, API: m.API, NewCredentials: m.NewCredentials}
@@ -150,14 +153,45 @@ func (r *planReview) readCluster(ctx context.Context) error {
 	return r.reviewer.readCredentials(ctx)
 }
 
+// pendingReviews are all that a plan needs. None depends on another.
+type pendingReviews struct {
+	migration *pendingReview
+	limited   []preview.LimitedUpdate
+	baseline  pendingBaseline
+	// newBalancer is nil unless the previous kOps is there to create an NLB.
+	newBalancer *pendingReview
+}
+
+func (r *planReview) startReviews(ctx context.Context, batch *preview.Batch) (p pendingReviews, err error) {
+	update := r.migrationUpdate()
+	p.migration = r.reviewer.start(batch, "the migration", update)
+	if r.Plan.Problem.Via == plan.Terraform {
+		return p, nil
+	}
+
+	if r.Plan.Problem.Via == plan.Kops {
+		p.limited = batch.StartLimitedUpdates(r.Kops, r.reviewer.newRequest(update), r.Plan)
+	}
+	p.baseline = r.startBaseline(ctx, batch, todaysSpec)
+	p.newBalancer, err = r.startNewBalancer(ctx, batch)
+	return p, err
+}
+
 func (r *planReview) run(ctx context.Context) error {
+	batch := preview.NewBatch(ctx, r.Progress)
+	defer batch.Close()
+
+	pending, err := r.startReviews(ctx, batch)
+	if err != nil {
+		return err
+	}
 	if err := r.readCluster(ctx); err != nil {
 		return err
 	}
 
-	migration, err := r.reviewer.Review(ctx, r.migrationUpdate())
-	if err == nil && r.Plan.Problem.Via == plan.Kops {
-		r.Found.Objection, err = r.checkLimitedUpdates(ctx, migration)
+	migration, err := r.reviewer.finish(ctx, pending.migration)
+	if err == nil {
+		r.Found.Objection, err = r.checkLimitedUpdates(pending.limited, migration)
 	}
 	if err != nil {
 		return fmt.Errorf("whether kOps %s accepts the spec: %w", r.Kops.Version, err)
@@ -172,7 +206,7 @@ func (r *planReview) run(ctx context.Context) error {
 		return r.addDrift(ctx, a)
 	}
 
-	if err := r.addRefusal(r.reviewBaseline(ctx, &a)); err != nil {
+	if err := r.addRefusal(r.finishBaseline(ctx, pending.baseline, &a)); err != nil {
 		return err
 	}
 	r.Shown = r.recordOf(a)
@@ -181,7 +215,7 @@ func (r *planReview) run(ctx context.Context) error {
 		return nil
 	}
 
-	if err := r.reviewNewBalancer(ctx); err != nil {
+	if err := r.finishNewBalancer(ctx, pending.newBalancer); err != nil {
 		return err
 	}
 	r.Summary = r.summarize(a)
@@ -197,12 +231,15 @@ func (r *planReview) migrationUpdate() Update {
 	}}
 }
 
-func (r *planReview) checkLimitedUpdates(ctx context.Context, migration Answer) (objection string, _ error) {
-	request, err := r.reviewer.newRequest(ctx, migration.update)
-	if err != nil {
-		return "", err
+// checkLimitedUpdates returns the objection to the first of some updates that would do more than the migration's.
+func (r *planReview) checkLimitedUpdates(limited []preview.LimitedUpdate, migration Answer) (objection string, err error) {
+	for _, u := range limited {
+		objection, err = u.Check(migration.Resources, r.reviewer.MayLackDigest)
+		if objection != "" || err != nil {
+			break
+		}
 	}
-	return preview.CheckLimitedUpdates(ctx, r.Kops, request, r.Plan, migration.Resources)
+	return objection, err
 }
 
 // recordOf returns what the operator is shown of some answers.
@@ -287,24 +324,34 @@ func (r *planReview) objectToOverrides(a answers) string {
 		"take that override back with --lifecycle-overrides " + without
 }
 
-// reviewNewBalancer adds the update in which the previous kOps creates an NLB beside the Classic Load Balancer to what was shown.
-func (r *planReview) reviewNewBalancer(ctx context.Context) error {
+// startNewBalancer begins the review of the update in which the previous kOps creates an NLB beside the Classic Load Balancer. It returns
+// nil if there is none.
+func (r *planReview) startNewBalancer(ctx context.Context, batch *preview.Batch) (*pendingReview, error) {
 	step, creates := lists.Find(plan.IDs(r.Plan.Steps), plan.StepID.CreatesLoadBalancer)
 	if !creates || !r.Plan.Problem.ReplacesClassic() {
-		return nil
+		return nil, nil
 	}
 	last := r.findLastKops(ctx)
 	if last == nil { // the step asks for it
-		return nil
+		return nil, nil
 	}
 
 	edits, err := specchange.OfStep(r.Plan.Problem, step, specchange.Current{Spec: r.Seen.Spec})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	creation, err := r.reviewer.Review(ctx, Update{Kops: last, Edits: preview.Edits{Objects: edits.Objects}})
+	return r.reviewer.start(batch, "the new load balancer", Update{Kops: last, Edits: preview.Edits{Objects: edits.Objects}}), nil
+}
+
+// finishNewBalancer adds the creation of the NLB, if there is one, to what was shown.
+func (r *planReview) finishNewBalancer(ctx context.Context, pending *pendingReview) error {
+	if pending == nil {
+		return nil
+	}
+
+	creation, err := r.reviewer.finish(ctx, pending)
 	if err != nil {
-		return fmt.Errorf("whether kOps %s can create the NLB: %w", last.Version, err)
+		return fmt.Errorf("whether kOps %s can create the NLB: %w", pending.update.Kops.Version, err)
 	}
 
 	r.Shown.Add(creation.Changes, creation.Undigested)

@@ -59,6 +59,7 @@ func (r *planReview) findRefusals(ctx context.Context, refused *preview.RefusedE
 	reviewer := *r.reviewer
 	reviewer.Overrides = kops.MergeOverrides(reviewer.Overrides, kops.Ignore(ignored...))
 
+	r.Progress("kOps is previewing the migration without its NAT gateways")
 	withoutNAT, err := reviewer.Review(ctx, r.migrationUpdate())
 	if err != nil { // the route is named without its target
 		return refusals

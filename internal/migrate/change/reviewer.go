@@ -84,16 +84,46 @@ func (e *PreviewError) Unwrap() error { return e.Err }
 
 // Review returns what an update would change.
 func (r *Reviewer) Review(ctx context.Context, u Update) (Answer, error) {
-	request, err := r.newRequest(ctx, u)
-	if err != nil {
+	if err := r.readDigests(ctx); err != nil {
 		return Answer{}, err
 	}
-	result, err := preview.Run(ctx, u.Kops, request)
+
+	result, err := preview.Run(ctx, u.Kops, r.newRequest(u))
 	if err != nil {
 		return Answer{}, &PreviewError{err}
 	}
+	return r.judge(ctx, u, result)
+}
+
+// A pendingReview is a review whose preview runs beside others.
+type pendingReview struct {
+	update  Update
+	preview *preview.Pending
+}
+
+// start begins the review of an update in a batch. subject is as in [preview.Batch.Start].
+func (r *Reviewer) start(batch *preview.Batch, subject string, u Update) *pendingReview {
+	return &pendingReview{update: u, preview: batch.Start(subject, u.Kops, r.newRequest(u))}
+}
+
+// finish is [Reviewer.Review] for a review that has begun.
+func (r *Reviewer) finish(ctx context.Context, p *pendingReview) (Answer, error) {
+	if err := r.readDigests(ctx); err != nil {
+		return Answer{}, err
+	}
+
+	result, err := p.preview.Wait(r.MayLackDigest)
+	if err != nil {
+		return Answer{}, &PreviewError{err}
+	}
+	return r.judge(ctx, p.update, result)
+}
+
+// judge returns the answer for kOps's preview of an update.
+func (r *Reviewer) judge(ctx context.Context, u Update, result preview.Result) (Answer, error) {
+	mayLackDigest := r.MayLackDigest
 	r.MayLackDigest = func(image string) bool {
-		return request.MayLackDigest(image) || slices.Contains(result.Undigested, image)
+		return mayLackDigest(image) || slices.Contains(result.Undigested, image)
 	}
 
 	changesAddons := result.Channel(r.Spec.Name) != nil
@@ -113,18 +143,21 @@ func (r *Reviewer) Review(ctx context.Context, u Update) (Answer, error) {
 }
 
 // newRequest asks for the preview of an update.
-func (r *Reviewer) newRequest(ctx context.Context, u Update) (preview.Request, error) {
+func (r *Reviewer) newRequest(u Update) preview.Request {
 	request := preview.Request{
 		Store: r.Store, Cluster: r.Spec.Name, Edits: u.Edits, MayLackDigest: r.MayLackDigest,
 		Update: plan.Update{Downgrade: u.Downgrade, Overrides: r.Overrides},
 	}
 	request.Edits.Images = imagepin.Images(r.Spec, r.Seen.Cloud)
+	return request
+}
 
-	var err error
-	if request.MayLackDigest == nil {
-		request.MayLackDigest, err = preview.MayLackDigest(ctx, r.Store, r.Spec.Name)
+// readDigests gives MayLackDigest its default.
+func (r *Reviewer) readDigests(ctx context.Context) (err error) {
+	if r.MayLackDigest == nil {
+		r.MayLackDigest, err = preview.MayLackDigest(ctx, r.Store, r.Spec.Name)
 	}
-	return request, err
+	return err
 }
 
 // cluster returns what the reviewer knows apart from a preview.

@@ -146,9 +146,8 @@ func (r *Runner) previewWithKops(ctx context.Context) error {
 		return nil
 	}
 
-	p := change.Options{Store: r.config.Store, Kops: r.kops, OldKops: r.oldKops, Overrides: r.reader().LifecycleOverrides, Say: r.reporter.Say}
+	p := change.Options{Store: r.config.Store, Kops: r.kops, OldKops: r.oldKops, Overrides: r.reader().LifecycleOverrides, Progress: r.reporter.Busy}
 	p.NewCredentials = r.env.NewCredentials
-	r.reporter.Busy("running previews with kOps")
 	err := r.verdict.AskKops(ctx, r.stored, p, r.acceptances())
 	switch {
 	case r.request.DryRun && preview.IsDenied(err): // as with the read-only policy, which keeps kOps from the cluster's keys

@@ -124,6 +124,7 @@ func (r *Runner) check(ctx context.Context) error {
 		if !c.appliesTo(r.traitsOfRun()) {
 			continue
 		}
+		r.reporter.Busy("Checking that " + c.Name)
 		if err := c.run(r, ctx); err != nil {
 			return err
 		}

@@ -126,7 +126,7 @@ type Reporter interface {
 	// Say is called with a line that the operator should see, and Warn with a warning.
 	Say(line string)
 	Warn(text string)
-	// Busy is called before something that can take minutes.
+	// Busy is told what Open is waiting for, such as "Checking that the flags fit the plan". Any goroutine may call it.
 	Busy(doing string)
 	// Audited is called if the cluster was audited again.
 	Audited(verdict.Verdict)

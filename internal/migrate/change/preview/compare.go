@@ -1,7 +1,6 @@
 package preview
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,11 +12,15 @@ import (
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-// CheckLimitedUpdates previews each update of a plan that is limited to some instance groups, and compares it with the preview of
-// the unlimited update. kOps computes some settings of the whole cluster from the groups that it is given, and the plan skips only
-// those that are known. It returns what else a limited update would do, and what the operator can do about it; "" if nothing.
-func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl plan.Plan, unlimited []Resource) (problem string, _ error) {
-	hybrid := shell.Target{Name: r.Cluster, State: r.Store.URL()}.Muster("plan cluster").Add("--to hybrid")
+// A LimitedUpdate is an update of a plan that is limited to some instance groups, with its preview. kOps computes some settings of the
+// whole cluster from the groups that it is given, and the plan skips only those that are known.
+type LimitedUpdate struct {
+	step    int
+	pending *Pending
+}
+
+// StartLimitedUpdates begins the previews of a plan's limited updates. r is the request of the unlimited update.
+func (b *Batch) StartLimitedUpdates(kops *kopsbin.Kops, r Request, pl plan.Plan) (all []LimitedUpdate) {
 	for _, s := range pl.Steps {
 		for _, u := range pl.Problem.Updates(s.ID) {
 			if u.Roles == "" {
@@ -25,29 +28,37 @@ func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl 
 			}
 
 			r.Update = u.With(r.Update.Overrides)
-			limited, err := Run(ctx, kops, r)
-			would, fix := "", fmt.Sprintf("migrate in two stages, which need no such update: first %s, then --to none", hybrid)
-			refused, isRefused := errors.AsType[*RefusedError](err)
-
-			switch {
-			case isRefused && strings.Contains(refused.Reason, "detaching subnets"):
-				would = "fail to move the NLB to other subnets"
-				fix = "list the NLB's subnets in spec.api.loadBalancer.subnets, apply that with your current kOps, and plan again"
-			case isRefused:
-				would = "fail (" + refused.Reason + ")"
-			case err != nil:
-				return "", err
-			default:
-				would = Describe(beyond(limited.Resources, unlimited))
-			}
-
-			if would != "" {
-				return fmt.Sprintf("with --instance-group-roles=%s, as in step %d, kOps would %s, unlike an update of all instance groups; %s", u.Roles, s.Number, would, fix), nil
-			}
+			pending := b.Start(fmt.Sprintf("the update of step %d", s.Number), kops, r)
+			all = append(all, LimitedUpdate{step: s.Number, pending: pending})
 		}
 	}
+	return all
+}
 
-	return "", nil
+// Check returns what the update would do beyond the unlimited one, and what the operator can do about it; "" if nothing.
+func (u LimitedUpdate) Check(unlimited []Resource, mayLackDigest func(image string) bool) (problem string, _ error) {
+	r := u.pending.request
+	hybrid := shell.Target{Name: r.Cluster, State: r.Store.URL()}.Muster("plan cluster").Add("--to hybrid")
+	would, fix := "", fmt.Sprintf("migrate in two stages, which need no such update: first %s, then --to none", hybrid)
+
+	limited, err := u.pending.Wait(mayLackDigest)
+	refused, isRefused := errors.AsType[*RefusedError](err)
+	switch {
+	case isRefused && strings.Contains(refused.Reason, "detaching subnets"):
+		would = "fail to move the NLB to other subnets"
+		fix = "list the NLB's subnets in spec.api.loadBalancer.subnets, apply that with your current kOps, and plan again"
+	case isRefused:
+		would = "fail (" + refused.Reason + ")"
+	case err != nil:
+		return "", err
+	default:
+		would = Describe(beyond(limited.Resources, unlimited))
+	}
+
+	if would == "" {
+		return "", nil
+	}
+	return fmt.Sprintf("with --instance-group-roles=%s, as in step %d, kOps would %s, unlike an update of all instance groups; %s", r.Update.Roles, u.step, would, fix), nil
 }
 
 // wellKnownServices is a field of a new load balancer that only kOps's other tasks read, and that the cloud never gets

@@ -7,6 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 )
 
 // These previews are written by hand, in the format of kOps 1.36.2. test/order compares real ones.
@@ -39,7 +40,10 @@ func TestALimitedUpdateMayDoOnlyWhatTheUnlimitedOneDoes(t *testing.T) {
 		"another text":          {modifies + template + policy + hook, "would modify IAMRolePolicy/nodes.atlas.k8s.local (PolicyDocument), unlike"},
 		"another value":         {modifies + strings.Replace(groupSize, "-> 3", "-> 4", 1), "(MaxSize), unlike"},
 	} {
-		got, err := CheckLimitedUpdates(t.Context(), printing(tt.limited+end, nil), Request{Cluster: "atlas.k8s.local", Store: new(mem.Store)}, pl, unlimited.Resources)
+		batch := NewBatch(t.Context(), func(string) {})
+		limited := batch.StartLimitedUpdates(printing(tt.limited+end, nil), Request{Cluster: "atlas.k8s.local", Store: new(mem.Store)}, pl)
+		got, err := limited[0].Check(unlimited.Resources, kopsbin.AnyImage)
+		batch.Close()
 		if err != nil || !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: got %q, %v; want %q", name, got, err, tt.want)
 		}

@@ -44,6 +44,9 @@ type Request struct {
 	Update plan.Update
 	// MayLackDigest reports whether a failed look-up of an image's digest is no reason to repeat the preview. Default: it is never repeated.
 	MayLackDigest func(image string) bool
+
+	// undigested is set if the preview has run once, and has left an image without the digest that it needs.
+	undigested []string
 }
 
 // Run runs kOps's preview. If kOps rejects the spec, the error is a [*RefusedError]. Any
@@ -68,7 +71,7 @@ func Run(ctx context.Context, kops *kopsbin.Kops, r Request) (result Result, _ e
 		r.MayLackDigest = kopsbin.AnyImage
 	}
 
-	output, undigested, err := runKops(ctx, kops, args, r.MayLackDigest)
+	output, undigested, err := runKops(ctx, kops, args, r)
 	if err != nil {
 		return result, err
 	}
@@ -83,7 +86,7 @@ func Run(ctx context.Context, kops *kopsbin.Kops, r Request) (result Result, _ e
 }
 
 // runKops returns the output of a kops that succeeds.
-func runKops(ctx context.Context, kops *kopsbin.Kops, args []string, mayLackDigest func(string) bool) (output string, undigested []string, _ error) {
+func runKops(ctx context.Context, kops *kopsbin.Kops, args []string, r Request) (output string, undigested []string, err error) {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 
@@ -94,7 +97,11 @@ func runKops(ctx context.Context, kops *kopsbin.Kops, args []string, mayLackDige
 		return kops.Start(ctx, args, io.MultiWriter(w, out))
 	}
 
-	undigested, err := recorded.RunUpdate(running, args, mayLackDigest, func(string) {})
+	if r.undigested == nil {
+		undigested, err = recorded.RunUpdate(running, args, r.MayLackDigest, func(string) {})
+	} else {
+		undigested, err = recorded.RepeatUpdate(running, args, r.undigested, r.MayLackDigest, func(string) {})
+	}
 
 	failed, ran := errors.AsType[*kopsbin.RunError](err)
 	switch {

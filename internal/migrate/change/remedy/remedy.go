@@ -58,7 +58,7 @@ type Blocker struct {
 // fixes cannot be used.
 type Trial func(ctx context.Context, fixes []Fix) iter.Seq2[[]drift.Change, error]
 
-// maxTrials bounds a search. Each trial takes as long as one or two previews.
+// maxTrials bounds a search. Each trial takes about as long as a preview.
 const maxTrials = 24
 
 var errTooMany = errors.New("was not tried, because too many others have failed")

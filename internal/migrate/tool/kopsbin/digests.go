@@ -39,19 +39,26 @@ func AnyImage(string) bool { return true }
 //
 // With --yes, such a failure is a [*DigestError] if it lasts, and kops is interrupted if it has not begun to change anything.
 func (k *Kops) RunUpdate(ctx context.Context, args []string, mayLackDigest func(image string) bool, logf func(string)) (undigested []string, _ error) {
-	applies := slices.Contains(args, "--yes")
+	undigested, err := k.runWatchingLookups(ctx, args, mayLackDigest, logf)
+	if err != nil {
+		return undigested, err
+	}
+	return k.RepeatUpdate(ctx, args, undigested, mayLackDigest, logf)
+}
+
+// RepeatUpdate is the rest of [Kops.RunUpdate], after a first run that has left some images without a digest.
+func (k *Kops) RepeatUpdate(ctx context.Context, args, undigested []string, mayLackDigest func(image string) bool, logf func(string)) (_ []string, err error) {
 	var previous []string
-	for attempt, repeated := 1, 0; ; attempt++ {
-		undigested, err := k.runWatchingLookups(ctx, args, func(image string) bool { return applies && !mayLackDigest(image) }, logf)
+	for attempt, repeated := 1, 0; err == nil; attempt++ {
 		unexpected := slices.DeleteFunc(slices.Clone(undigested), mayLackDigest)
-		if err != nil || len(unexpected) == 0 {
-			return undigested, err
+		if len(unexpected) == 0 {
+			break
 		}
 		if !slices.Equal(unexpected, previous) {
 			previous, repeated = unexpected, 0
 		}
 		switch repeated++; {
-		case repeated == sameFailures && !applies:
+		case repeated == sameFailures && !applies(args):
 			return undigested, nil
 		case attempt == maxLookupAttempts:
 			return nil, &DigestError{unexpected}
@@ -62,12 +69,16 @@ func (k *Kops) RunUpdate(ctx context.Context, args []string, mayLackDigest func(
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
+		undigested, err = k.runWatchingLookups(ctx, args, mayLackDigest, logf)
 	}
+	return undigested, err
 }
 
-// runWatchingLookups runs kops once, and returns the images whose look-up has failed, sorted. If that of an image for which
-// interrupts is true fails before the first task, kops is interrupted, which is no error.
-func (k *Kops) runWatchingLookups(ctx context.Context, args []string, interrupts func(image string) bool, logf func(string)) (undigested []string, _ error) {
+func applies(args []string) bool { return slices.Contains(args, "--yes") }
+
+// runWatchingLookups runs kops once, and returns the images whose look-up has failed, sorted. If kops applies an update, and that of
+// an image which needs its digest fails before the first task, kops is interrupted, which is no error.
+func (k *Kops) runWatchingLookups(ctx context.Context, args []string, mayLackDigest func(image string) bool, logf func(string)) (undigested []string, _ error) {
 	running, interrupt := context.WithCancel(ctx)
 	defer interrupt()
 	tasksBegan := false
@@ -75,7 +86,7 @@ func (k *Kops) runWatchingLookups(ctx context.Context, args []string, interrupts
 		line = klogHeader.ReplaceAllString(line, "")
 		tasksBegan = tasksBegan || tasksDone.MatchString(line)
 		if m := failedLookup.FindStringSubmatch(line); m != nil {
-			if undigested = lists.Union(undigested, m[1:]); !tasksBegan && interrupts(m[1]) {
+			if undigested = lists.Union(undigested, m[1:]); !tasksBegan && applies(args) && !mayLackDigest(m[1]) {
 				interrupt()
 			}
 		}
