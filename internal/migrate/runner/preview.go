@@ -7,6 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
 )
 
 // previewTimeout bounds a preview.
@@ -28,7 +29,7 @@ func (r *Runner) Preview(ctx context.Context, shadow bool) (Preview, error) {
 	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
 	defer cancel()
 
-	steps, err := reconcile.DryRun(ctx, r.config, shadow)
+	steps, err := reconcile.DryRun(step.ObservingOnce(ctx), r.config, shadow)
 	if err != nil {
 		return Preview{}, err
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -25,8 +26,30 @@ func (e *Env) Observe(ctx context.Context) (Snapshot, error) {
 	return w, err
 }
 
+// onlyObservationKey is the key of the [Snapshot] that all steps of a dry run share.
+type onlyObservationKey struct{}
+
+// ObservingOnce returns a context for a dry run, in which [Env.ObserveCloud] repeats its first result. Each step of a dry run looks at the
+// cluster, and none changes it.
+func ObservingOnce(ctx context.Context) context.Context {
+	return context.WithValue(ctx, onlyObservationKey{}, new(atomic.Pointer[Snapshot]))
+}
+
 // ObserveCloud reads the state store and the cloud. An incomplete observation is an error.
 func (e *Env) ObserveCloud(ctx context.Context) (Snapshot, error) {
+	only, isDryRun := ctx.Value(onlyObservationKey{}).(*atomic.Pointer[Snapshot])
+	if isDryRun && only.Load() != nil {
+		return *only.Load(), nil
+	}
+
+	w, err := e.readStoreAndCloud(ctx)
+	if isDryRun && err == nil {
+		only.Store(&w)
+	}
+	return w, err
+}
+
+func (e *Env) readStoreAndCloud(ctx context.Context) (Snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, ObserveTimeout)
 	defer cancel()
 	seen, err := observe.ReadStore(ctx, e.Store, e.Problem.Cluster)
