@@ -1,4 +1,4 @@
-//go:build kops && full
+//go:build (kops || bench) && full
 
 package cluster
 
