@@ -38,7 +38,8 @@ type PrunedKind struct {
 	Namespaces  []string
 }
 
-// PrunedKinds are all that kOps ever prunes (v1.36.2:upup/pkg/fi/cloudup/bootstrapchannelbuilder/pruning.go), by apiVersion.
+// PrunedKinds are those that kOps prunes for any add-on (v1.36.2:upup/pkg/fi/cloudup/bootstrapchannelbuilder/pruning.go), by apiVersion.
+// For Karpenter's add-on, it also prunes NodePools and EC2NodeClasses.
 var PrunedKinds = map[string][]string{
 	"v1":                              {"ConfigMap", "Service", "ServiceAccount"},
 	"admissionregistration.k8s.io/v1": {"MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"},
