@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 )
 
 type reconcileOptions struct {
@@ -161,7 +162,11 @@ func (o *reconcileOptions) migrateFleetLocally(ctx context.Context, s console.St
 	if err := f.Amend(ctx, at, o.skip, o.retry); err != nil {
 		return err
 	}
-	if err := f.Run(ctx, o.fleetRunConfig(s)); err != nil && !errors.Is(err, fleet.ErrHalted) {
+
+	// Each cluster's process keeps the machine awake too, but none runs while the fleet waits for its next wave.
+	warn := func(text string) { console.Warnf(s.Err, "%s", text) }
+	runner.BackendsOf(ctx).Awake.During(ctx, warn, func() { err = f.Run(ctx, o.fleetRunConfig(s)) })
+	if err != nil && !errors.Is(err, fleet.ErrHalted) {
 		return err
 	}
 	return o.reportEnd(ctx, s, f, nil)

@@ -46,7 +46,7 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 		case <-showing.Done():
 		}
 	})
-	result, err = r.Run(ctx, consent, flags, view)
+	runner.BackendsOf(ctx).Awake.During(ctx, view.Warn, func() { result, err = r.Run(ctx, consent, flags, view) })
 	end()
 	shown.Wait()
 	out.Flush()

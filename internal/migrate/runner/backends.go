@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"runtime"
 	"time"
 
 	"k8s.io/client-go/rest"
@@ -25,6 +26,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/tool/awake"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 )
@@ -38,6 +40,8 @@ type Backends struct {
 	Cloud func(_ context.Context, _ *cluster.Cluster, timeout time.Duration) (cloud.Provider, error)
 	AWS   func(context.Context, *cluster.Cluster) (AWSOperator, error)
 	Kops  kopsbin.Opener
+	// Awake keeps this machine from sleeping during a run. Default: nothing does.
+	Awake awake.Caffeinate
 	// API carries the requests to the cluster's API. If it is nil, they go over the network.
 	API http.RoundTripper
 	// Resolver looks up DNS names. If it is nil, none is looked up.
@@ -82,6 +86,7 @@ func BackendsOf(ctx context.Context) Backends {
 			return aws.NewOperator(ctx, aws.Config{Cluster: spec.Name, Region: spec.AWSRegion()})
 		},
 		Kops:     kopsbin.Open,
+		Awake:    awake.For(runtime.GOOS),
 		Resolver: net.DefaultResolver,
 		Etcd:     func(via kube.Config) replace.EtcdProber { return etcdguard.PortForward{Via: via} },
 		Controllers: func(name string, caBundle []byte, via kube.Config) controllerprobe.Prober {

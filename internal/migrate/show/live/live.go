@@ -253,6 +253,9 @@ func (v *View) Note(text string) {
 	v.printStyled(color, "            %s", text)
 }
 
+// Warn prints a warning that is about no step.
+func (v *View) Warn(text string) { v.printStyled(yellow, "Warning: %s", text) }
+
 // Awaiting shows what the run waits for, and until when.
 func (v *View) Awaiting(w roll.Wait) { v.updateModelAndRedraw(func(m *model) { m.setWait(w) }) }
 
