@@ -4,7 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/muster-dev/muster/internal/humanize/columns"
 )
 
 // Fit folds the lines of a text that the terminal would break inside a word. What goes to a
@@ -51,7 +52,7 @@ func fitToWidth(text string, width int) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
 		bare := strings.TrimSuffix(line, "\n")
-		if utf8.RuneCountInString(bare) <= width || strings.HasSuffix(bare, lineContinuation) {
+		if columns.Count(bare) <= width || strings.HasSuffix(bare, lineContinuation) {
 			b.WriteString(line)
 			continue
 		}
@@ -64,7 +65,7 @@ func fitToWidth(text string, width int) string {
 				f.hang += gap
 			case f.at+gap <= width/3:
 				f.hang = f.at + gap
-			case f.at+utf8.RuneCountInString(spaced) > width:
+			case f.at+columns.Count(spaced) > width:
 				f.at = width
 			}
 			f.writeText(gap, cell)
@@ -104,7 +105,7 @@ func (f *lineWrapper) writeText(gap int, text string) {
 	for words := shellWord.FindAllString(text, -1); len(words) > 0; gap = 1 {
 		n := max(1, commandLength(words))
 		whole := strings.Join(words[:n], " ")
-		if n == 1 || min(f.hang, f.at+gap)+utf8.RuneCountInString(whole) <= f.width {
+		if n == 1 || min(f.hang, f.at+gap)+columns.Count(whole) <= f.width {
 			f.writeWord(gap, whole, f.width, "")
 		} else {
 			f.writeCommand(gap, words[:n])
@@ -137,7 +138,7 @@ func (f *lineWrapper) writeCommand(gap int, words []string) {
 
 // writeWord adds a word, which is never broken. If it would pass limit, end and a line break are written first.
 func (f *lineWrapper) writeWord(gap int, word string, limit int, end string) {
-	length := utf8.RuneCountInString(word)
+	length := columns.Count(word)
 	if f.at > 0 && f.at+gap+length > limit {
 		f.WriteString(end + "\n")
 		f.at, gap = 0, max(0, min(f.hang, limit-length))

@@ -8,7 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/muster-dev/muster/internal/humanize/columns"
 )
 
 const (
@@ -43,7 +44,7 @@ func writeTable(w io.Writer, indent string, rows [][]string, width int) {
 	}
 	room := width - used
 	lastFits := func(row []string) bool {
-		return padded == last && (room >= minWrapWidth || utf8.RuneCountInString(row[last]) <= room)
+		return padded == last && (room >= minWrapWidth || columns.Count(row[last]) <= room)
 	}
 	showLast := lastFits(header) && (len(body) == 0 || slices.ContainsFunc(body, lastFits))
 	for i, row := range rows {
@@ -74,7 +75,7 @@ func FoldRowsTo(out io.Writer, rows [][]string, width int) {
 	widths := paddedWidths(rows)
 	for _, row := range rows {
 		line, last := indent+pad(row[:len(row)-1], widths), row[len(row)-1]
-		if room := width - utf8.RuneCountInString(line); room < minWrapWidth && utf8.RuneCountInString(last) > room {
+		if room := width - columns.Count(line); room < minWrapWidth && columns.Count(last) > room {
 			if head := strings.TrimRight(line, " "); head != "" {
 				fmt.Fprintln(out, head)
 			}
@@ -99,7 +100,7 @@ func paddedWidths(rows [][]string) (widths []int) {
 			if i == len(widths) {
 				widths = append(widths, 0)
 			}
-			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
+			widths[i] = max(widths[i], columns.Count(cell))
 		}
 	}
 	return widths
@@ -109,15 +110,15 @@ func paddedWidths(rows [][]string) (widths []int) {
 func pad(row []string, widths []int) string {
 	var b strings.Builder
 	for i, cell := range row {
-		fmt.Fprintf(&b, "%-*s", widths[i]+columnGap, cell)
+		b.WriteString(cell + strings.Repeat(" ", widths[i]+columnGap-columns.Count(cell)))
 	}
 	return b.String()
 }
 
 // writeHanging writes text after a prefix. If it is too long, it continues below its own beginning.
 func writeHanging(w io.Writer, prefix, text string, width int) {
-	hang := utf8.RuneCountInString(prefix)
-	if hang+utf8.RuneCountInString(text) > width {
+	hang := columns.Count(prefix)
+	if hang+columns.Count(text) > width {
 		text = strings.Join(wrapText(text, width-hang), "\n"+strings.Repeat(" ", hang))
 	}
 	fmt.Fprintln(w, strings.TrimRight(prefix+text, " "))

@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"golang.org/x/term"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/humanize/columns"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -110,7 +110,7 @@ func fileBehind(stream any) *os.File {
 func FoldText(text string) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSuffix(line, "\n"); utf8.RuneCountInString(line) > PageWidth && !strings.Contains(line, "  ") {
+		if line = strings.TrimSuffix(line, "\n"); columns.Count(line) > PageWidth && !strings.Contains(line, "  ") {
 			line = strings.Join(wrapText(line, PageWidth-2), "\n  ")
 		}
 		b.WriteString(line + "\n")

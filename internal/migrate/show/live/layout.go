@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/humanize/columns"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -184,7 +184,7 @@ func paragraph(width int, margin string, s style, text string) (rows []row) {
 func packSpans(width int, spans ...span) (rows []row) {
 	const gap = "   "
 	for _, s := range spans {
-		if last := len(rows) - 1; last >= 0 && utf8.RuneCountInString(rows[last].String()+gap+s.text) <= width {
+		if last := len(rows) - 1; last >= 0 && columns.Count(rows[last].String()+gap+s.text) <= width {
 			rows[last] = append(rows[last], span{text: gap}, s)
 		} else {
 			rows = append(rows, row{{text: " "}, s})

@@ -3,8 +3,8 @@ package live
 import (
 	"io"
 	"strings"
-	"unicode/utf8"
 
+	"github.com/muster-dev/muster/internal/humanize/columns"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
@@ -61,7 +61,7 @@ func (s *Screen) moveToTop(b *strings.Builder) {
 	width, _ := s.UsableSize()
 	rows := 0
 	for _, l := range s.drawn {
-		rows += max(1, (utf8.RuneCountInString(l)+width)/(width+1))
+		rows += max(1, (columns.Count(l)+width)/(width+1))
 	}
 	b.WriteString("\r" + strings.Repeat(cursorUp, rows))
 }
