@@ -47,7 +47,7 @@ func (d *driver) startProbes(ctx context.Context) *measurement {
 			w.mu.Lock()
 			w.failed[v.Name()] = err
 			w.mu.Unlock()
-			d.Progress.Note(fmt.Sprintf("API probes from %s have stopped: %v", v.Name(), err))
+			d.Progress.Note(fmt.Sprintf("API probes from %s have stopped: %v", probe.DescribeSource(v.Name()), err))
 		})
 	}
 	if len(d.ProbeSources) > 0 {
@@ -96,13 +96,13 @@ func (d *driver) measureBaseline(ctx context.Context) error {
 		best, ok := probe.BestPath(before, v.Name())
 		switch outage := d.describeOutage(v.Name()); {
 		case w.failure(v.Name()) != nil:
-			return stopf(runstate.CauseCheck, "cannot probe the API from %s: %v", v.Name(), w.failure(v.Name()))
+			return stopf(runstate.CauseCheck, "cannot probe the API from %s: %v", probe.DescribeSource(v.Name()), w.failure(v.Name()))
 		case outage != "":
-			return stopf(runstate.CauseCheck, "cannot reach the API from %s: %s", v.Name(), outage)
+			return stopf(runstate.CauseCheck, "cannot reach the API from %s: %s", probe.DescribeSource(v.Name()), outage)
 		case !ok || best.Sent < baselineProbes:
-			return stopf(runstate.CauseCheck, "only %s came from %s in %s, and a baseline needs %d", humanize.Count(best.Sent, "API probe"), v.Name(), humanize.Duration(baselineTimeout), baselineProbes)
+			return stopf(runstate.CauseCheck, "only %s came from %s in %s, and a baseline needs %d", humanize.Count(best.Sent, "API probe"), probe.DescribeSource(v.Name()), humanize.Duration(baselineTimeout), baselineProbes)
 		case best.Failed == best.Sent:
-			return stopf(runstate.CauseCheck, "cannot reach the API from %s: %s", v.Name(), best.LastErr)
+			return stopf(runstate.CauseCheck, "cannot reach the API from %s: %s", probe.DescribeSource(v.Name()), best.LastErr)
 		}
 	}
 	return d.recordReachability(next)
@@ -140,7 +140,7 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 			continue
 		}
 		gates = append(gates, Gate{
-			Name: "the API stayed available from " + v.Name(), Within: d.MaxOutage + sampleTimeout,
+			Name: "the API stayed available from " + probe.DescribeSource(v.Name()), Within: d.MaxOutage + sampleTimeout,
 			Check: func(context.Context) (journal.Verdict, string) { return d.checkAvailability(v.Name()) },
 		})
 	}
@@ -150,7 +150,7 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 // answerGate requires only that a probe succeeds. It is for gaps that do not end unless the run goes on.
 func (d *driver) answerGate(source string) Gate {
 	return Gate{
-		Name: "the API answers from " + source, Within: recoveryTimeout,
+		Name: "the API answers from " + probe.DescribeSource(source), Within: recoveryTimeout,
 		Check: func(context.Context) (journal.Verdict, string) {
 			best, ok := probe.BestPath(d.meter.SinceTake(), source)
 			switch {

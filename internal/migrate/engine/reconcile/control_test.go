@@ -309,7 +309,7 @@ func TestOnlyAnOutageBeyondTheLimitStopsARun(t *testing.T) {
 		{"a gap that nobody notices", 20 * time.Second, nil, runstate.EndedDone, ""},
 		{"a gap that somebody does", 30 * time.Second, nil, runstate.EndedStopped, "--max-api-outage is 25 s: connection refused"},
 		{"it does not come back", time.Hour, nil, runstate.EndedStopped, "no probe was answered for 2"},
-		{"it cannot be measured", 0, errors.New("no route"), runstate.EndedStopped, "cannot probe the API from operator: no route"},
+		{"it cannot be measured", 0, errors.New("no route"), runstate.EndedStopped, "cannot probe the API from the operator's machine: no route"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

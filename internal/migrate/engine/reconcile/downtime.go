@@ -38,7 +38,7 @@ func (d *driver) expectsDowntime(s plan.Planned, v probe.ProbeSource) bool {
 func (d *driver) recoveryGate(source string) Gate {
 	checked := false
 	return Gate{
-		Name: "the API is reachable again from " + source, Within: recoveryTimeout,
+		Name: "the API is reachable again from " + probe.DescribeSource(source), Within: recoveryTimeout,
 		Check: func(context.Context) (journal.Verdict, string) {
 			if !checked {
 				d.meter.ResetStreaks(source)

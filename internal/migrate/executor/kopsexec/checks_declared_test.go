@@ -19,10 +19,10 @@ import (
 // failsElsewhere has the checks that no step of this executor has, by the expression that names them, with the test in which each
 // fails.
 var failsElsewhere = map[string]string{
-	`"the API stayed available from " + v.Name()`:                     "TestUnannouncedDowntimeStopsTheRun",
-	`"the API answers from " + source`:                                "TestARollbackExcusesOnlyTheGapsOfABrokenSuccessor",
-	`"the API is reachable again from " + source`:                     "TestRunStopsIfAnnouncedDowntimeDoesNotEnd",
-	`"the step is applied"`:                                           "TestTheGateObservesAgain",
+	`"the API stayed available from " + probe.DescribeSource(v.Name())`: "TestUnannouncedDowntimeStopsTheRun",
+	`"the API answers from " + probe.DescribeSource(source)`:            "TestARollbackExcusesOnlyTheGapsOfABrokenSuccessor",
+	`"the API is reachable again from " + probe.DescribeSource(source)`: "TestRunStopsIfAnnouncedDowntimeDoesNotEnd",
+	`"the step is applied"`: "TestTheGateObservesAgain",
 	`"migrated nodes keep api.internal in /etc/hosts after a reboot"`: "TestARunStopsWhereANodeShowsThatThePlanLacksTheBoothook",
 }
 

@@ -226,7 +226,7 @@ func TestUnannouncedDowntimeStopsTheRun(t *testing.T) {
 		f := s.plan(cluster.None)
 		s.release(f)
 		r := s.mustEnd(f, reconcile.Config{}, runstate.EndedStopped)
-		if !strings.Contains(r.Why, "the API stayed available from operator") {
+		if !strings.Contains(r.Why, "the API stayed available from the operator's machine") {
 			t.Error(r.Why)
 		}
 	})

@@ -273,8 +273,8 @@ func TestARollbackExcusesOnlyTheGapsOfABrokenSuccessor(t *testing.T) {
 		ended, text string
 	}{
 		"the gaps end with it": {func(inGap, brokenRuns bool) bool { return inGap && brokenRuns }, runstate.EndedRolledBack, ""},
-		"the gaps stay":        {func(inGap, _ bool) bool { return inGap }, runstate.EndedStopped, `"the API stayed available from operator" failed`},
-		"no probe succeeds":    {func(_, _ bool) bool { return true }, runstate.EndedStopped, `"the API answers from operator" failed`},
+		"the gaps stay":        {func(inGap, _ bool) bool { return inGap }, runstate.EndedStopped, `"the API stayed available from the operator's machine" failed`},
+		"no probe succeeds":    {func(_, _ bool) bool { return true }, runstate.EndedStopped, `"the API answers from the operator's machine" failed`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

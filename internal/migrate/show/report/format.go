@@ -89,13 +89,33 @@ func (m Migration) DescribeAvailability() (text string) {
 	default: // the share of failed probes can be far above the share of the time in which the API was down
 		text = fmt.Sprintf("Muster sent %s to the API. The longest gap was %s.", humanize.Count(sent, "probe"), FormatGap(longest))
 	}
-	switch {
-	case len(m.Unmeasured) == 1 && m.Unmeasured[0].ProbeSource == "workers":
-		text += " They were all sent from the machine that ran Muster."
-	case len(m.Unmeasured) > 0:
-		text += " Some probes could not run; the report says which."
+	return text + m.describeUnmeasured()
+}
+
+// describeUnmeasured says from where no probe was sent, and to how many addresses. Both are usual: probes from workers need
+// --probe-image, and an operator's machine reaches no private address.
+func (m Migration) describeUnmeasured() (sentences string) {
+	var sources []string
+	addresses := 0
+	for _, u := range m.Unmeasured {
+		if strings.HasPrefix(u.ProbeSource, probe.OperatorProbeSource+", ") {
+			addresses++
+		} else {
+			sources = append(sources, probe.DescribeSource(u.ProbeSource))
+		}
 	}
-	return text
+
+	switch {
+	case slices.Equal(sources, []string{"workers"}):
+		sentences = " They were all sent from the machine that ran Muster."
+	case len(sources) > 0:
+		sentences = " No probe was sent from " + humanize.FirstFew(sources, ", ") + "."
+	}
+	if addresses > 0 {
+		sentences += fmt.Sprintf(" They left out %d of the API's addresses, which Muster could not reach when the run began.", addresses)
+	}
+
+	return sentences
 }
 
 // probeAge warns that an unfinished run may have newer probes than its journal; empty if it cannot.

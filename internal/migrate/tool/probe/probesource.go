@@ -5,6 +5,15 @@ import "context"
 // OperatorProbeSource is the name of the probe source that reaches the API as an external client.
 const OperatorProbeSource = "operator"
 
+// DescribeSource returns the name of a probe source as a sentence has it, after "from".
+func DescribeSource(name string) string {
+	if name == OperatorProbeSource {
+		return "the operator's machine"
+	}
+
+	return name
+}
+
 // ProbeSource is a place from which the API is probed throughout a run: the operator's machine, a worker, a lab. It
 // only measures; the availability gate evaluates the samples.
 type ProbeSource interface {
