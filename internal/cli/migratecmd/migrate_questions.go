@@ -85,23 +85,22 @@ func printQuestion(w io.Writer, width int, q change.Question) (answers []string)
 		console.PrintAdvice(w, width, fmt.Sprintf("%-*s", len(changeAnswer), answer), text...)
 		answers = append(answers, answer)
 	}
-	for _, f := range q.Findings {
-		text := f.Subject + ": " + f.Observed
-		if q.IsAboutNodes { // whose subject is only for a file of acceptances
-			text = humanize.Capitalize(f.Observed)
+	for _, s := range q.Statements() {
+		console.PrintAdvice(w, width, s.ID+" ", s.Text)
+		for _, item := range s.Items {
+			console.PrintAdvice(w, width, fmt.Sprintf("%*s", len(changeAnswer), "-"), item)
 		}
-		console.PrintAdvice(w, width, f.ID+" ", text)
 	}
 	for _, remark := range q.Remarks {
 		console.PrintAdvice(w, width, strings.Repeat(" ", len(changeAnswer)), remark+".")
 	}
 	fmt.Fprintln(w)
-	switch {
-	case !q.Edit.IsZero() && len(q.Unfixed) > 0:
-		offer(keepAnswer, fmt.Sprintf("Keep what the spec has a field for, and let the update undo %s. Muster saves the object first, and makes this edit, which stays after a rollback: %s",
-			humanize.Count(len(q.Unfixed), "other edit"), q.Edit))
-	case !q.Edit.IsZero():
-		offer(keepAnswer, "Keep today's state. Muster makes this edit, which stays after a rollback: "+q.Edit.String())
+	switch edit := q.DescribeEdit(); {
+	case edit != "" && len(q.Unfixed) > 0:
+		offer(keepAnswer, fmt.Sprintf("Keep what the spec has a field for, and let the update undo %s. Muster saves the object first. %s",
+			humanize.Count(len(q.Unfixed), "other edit"), edit))
+	case edit != "":
+		offer(keepAnswer, "Keep today's state. "+edit)
 	case q.CanKeep():
 		offer(keepAnswer, "Keep today's state. Every update of this run leaves all resources of the type "+q.LeaveAlone+" alone. Your own updates will not.")
 	}

@@ -2,6 +2,7 @@ package change
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/audit"
@@ -17,9 +18,8 @@ import (
 // have the same fix, or if they are edits of one object in the cluster.
 type Question struct {
 	Findings []audit.Finding
-	// Edit is the command that keeps today's state, or else LeaveAlone is the type of resource for a lifecycle override that does. Both
-	// are zero if no fix has passed its trial.
-	Edit       shell.Line
+	// LeaveAlone is the type of resource for a lifecycle override that keeps today's state; empty if an edit of the spec does, or no fix
+	// has passed its trial.
 	LeaveAlone string
 	// Unfixed are the findings that no fix ends. An operator who keeps the others agrees to these.
 	Unfixed []audit.Finding
@@ -33,6 +33,11 @@ type Question struct {
 	IsAboutNodes bool
 
 	fixes []remedy.Fix
+	// edit is the command that keeps today's state, and copiedTo are the fields of the edits whose commands nobody could read.
+	edit     shell.Line
+	copiedTo []string
+	// lostEdits has the [drift.Change.LostEdit] of the findings, by their checksums.
+	lostEdits map[string]string
 }
 
 // CanKeep reports whether Muster can keep today's state, or a part of it.
@@ -54,15 +59,18 @@ func (q *Question) add(part Question) {
 	q.Unfixed = append(q.Unfixed, part.Unfixed...)
 	q.Remarks = lists.Union(q.Remarks, part.Remarks)
 	q.CanChange = q.CanChange && part.CanChange
+	maps.Copy(q.lostEdits, part.lostEdits)
 	if !part.CanKeep() || part.hasFixOf(*q) {
 		return
 	}
 
 	q.fixes = append(q.fixes, part.fixes...) // only edits of the spec keep an edit of an object
-	if q.Edit.IsZero() {
-		q.Edit = part.Edit
-	} else {
-		q.Edit = q.Edit.Add("&& %s", part.Edit)
+	q.copiedTo = append(q.copiedTo, part.copiedTo...)
+	switch {
+	case q.edit.IsZero():
+		q.edit = part.edit
+	case !part.edit.IsZero():
+		q.edit = q.edit.Add("&& %s", part.edit)
 	}
 }
 
@@ -86,13 +94,14 @@ func (f Forecast) Questions(blockers []audit.Finding, t shell.Target) (all []Que
 }
 
 func (f Forecast) questionAbout(finding audit.Finding, t shell.Target) Question {
-	q := Question{Findings: []audit.Finding{finding}, CanChange: true}
+	q := Question{Findings: []audit.Finding{finding}, CanChange: true, lostEdits: map[string]string{}}
 	b, isChange := lists.Find(f.blockers, func(b *remedy.Blocker) bool { return b.Checksum() == finding.Values })
 	if !isChange {
 		return q
 	}
 
 	q.Remarks, q.CanChange, q.IsAboutNodes = describeFailures(b), !b.IsImpossible(), b.NodeSetting != nil
+	q.lostEdits[finding.Values] = b.LostEdit()
 	if b.IsSaved() {
 		q.SavedObject = b.Resource.Address()
 	}
@@ -103,10 +112,12 @@ func (f Forecast) questionAbout(finding audit.Finding, t shell.Target) Question 
 	switch {
 	case b.Fix == nil:
 		q.Unfixed = []audit.Finding{finding}
-	case b.Fix.Edit != nil:
-		q.fixes, q.Edit = []remedy.Fix{*b.Fix}, b.Fix.Edit.Command(t)
-	default:
+	case b.Fix.Edit == nil:
 		q.fixes, q.LeaveAlone = []remedy.Fix{*b.Fix}, b.Fix.LeaveAlone
+	case len(b.Fix.Edit.FieldsWithText()) > 0:
+		q.fixes, q.copiedTo = []remedy.Fix{*b.Fix}, b.Fix.Edit.FieldsWithText()
+	default:
+		q.fixes, q.edit = []remedy.Fix{*b.Fix}, b.Fix.Edit.Command(t)
 	}
 	return q
 }

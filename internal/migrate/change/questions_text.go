@@ -1,0 +1,58 @@
+package change
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/humanize"
+)
+
+// A Statement says what would change, for one finding of a question or for several edits of one object.
+type Statement struct {
+	// ID is that of the findings.
+	ID, Text string
+	// Items are listed below the text. There may be none.
+	Items []string
+}
+
+// Statements returns what a question is about. It names an object only once for all of its edits.
+func (q Question) Statements() (all []Statement) {
+	editsOf := map[string][]string{}
+	for _, f := range q.Findings {
+		if edit := q.lostEdits[f.Values]; edit != "" {
+			editsOf[f.Subject] = append(editsOf[f.Subject], edit)
+		}
+	}
+
+	isListed := map[string]bool{}
+	for _, f := range q.Findings {
+		edits := editsOf[f.Subject]
+		isOneOfSeveral := q.lostEdits[f.Values] != "" && len(edits) > 1
+
+		switch {
+		case q.IsAboutNodes: // whose subject is only for a file of acceptances
+			all = append(all, Statement{ID: f.ID, Text: humanize.Capitalize(f.Observed)})
+		case !isOneOfSeveral:
+			all = append(all, Statement{ID: f.ID, Text: f.Subject + ": " + f.Observed})
+		case !isListed[f.Subject]:
+			isListed[f.Subject] = true
+			all = append(all, Statement{ID: f.ID, Text: fmt.Sprintf("%s: an update would undo %d edits in the cluster:", f.Subject, len(edits)), Items: edits})
+		}
+	}
+
+	return all
+}
+
+// DescribeEdit says in whole sentences how Muster edits the spec to keep today's state; empty if it does not.
+func (q Question) DescribeEdit() string {
+	var sentences []string
+	if len(q.copiedTo) > 0 {
+		sentences = append(sentences, "Muster copies today's whole text into "+strings.Join(q.copiedTo, " and ")+", where it stays after a rollback.",
+			"kOps's later changes to that text then no longer apply.")
+	}
+	if !q.edit.IsZero() {
+		sentences = append(sentences, "Muster makes this edit, which stays after a rollback: "+q.edit.String())
+	}
+
+	return strings.Join(sentences, " ")
+}
