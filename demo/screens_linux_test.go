@@ -129,6 +129,9 @@ func TestEachAnswerAboutAWorkloadThatCannotStart(t *testing.T) {
 	wantInOrder(t, term.String(), "This is not urgent", "without it muster migrate", "--ignore-pod 'shop/reports-")
 
 	term.Type("migrate\n")
+	term.Expect(`^Continue\?`)
+	wantOnScreen(t, term.Lines(), `^atlas\.k8s\.local: Stopped`, `as of the stop: `, `2 of 3`, `Muster has put back`, `ready again`, `from the operator's machine`)
+	term.Type("yes\n")
 	agreeUntil(term, aboutAWorkload)
 	term.Type("ignore\n")
 	term.Expect(`/later\]$`)

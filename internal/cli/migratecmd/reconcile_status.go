@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
@@ -203,7 +204,7 @@ func (v statusView) addCurrentStepRows(rows *runstate.Rows) {
 	} else {
 		add("Next", v.Step)
 	}
-	add("Reason", v.Reason)
+	rows.Add("Reason", lists.Map(v.reasons(), console.Cell)...)
 	if v.at.unsafe != nil {
 		add("Resume", "not possible: "+v.at.unsafe.What)
 	}
@@ -219,6 +220,30 @@ func (v statusView) addCurrentStepRows(rows *runstate.Rows) {
 	if v.canRollBack() {
 		rows.Add("", "steps: "+plan.JoinIDs(v.rollback.IDs), v.at.record.Plan.Headline().DescribeRollback())
 	}
+}
+
+// reasons says why the run is in its state. The pods that a stop for a workload has counted are in the past, because Muster has tried
+// to put them back since. So that reason is followed by what the cleanup has reported about its workloads.
+func (v statusView) reasons() []string {
+	workloads := v.stop().Workloads
+	switch {
+	case v.Reason == "":
+		return nil
+	case len(workloads) == 0:
+		return []string{v.Reason}
+	}
+
+	var end journal.EndedDetail
+	_ = v.at.record.Entries[len(v.at.record.Entries)-1].Decode(&end) // the stop's workloads are from there
+
+	lines := []string{"as of the stop: " + v.Reason}
+	for _, line := range strings.Split(end.Why, "\n")[1:] {
+		if slices.ContainsFunc(workloads, func(w journal.Workload) bool { return strings.Contains(line, w.Name) }) {
+			lines = append(lines, line)
+		}
+	}
+
+	return lines
 }
 
 // addRequests adds what operators have asked of the run, unless the state says so already.

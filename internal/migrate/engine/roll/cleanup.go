@@ -128,7 +128,7 @@ func (r *Roll) returnToService(ctx context.Context, v *view) (note string, err e
 		errs = append(errs, r.setTaints(ctx, c.untaint, false))
 	}
 	if r.detached = detached; len(detached) > 0 {
-		note = fmt.Sprintf("old instances that keep running, because their replacements have registered: %s; a resumed run finishes replacing them", humanize.FirstFew(detached, ", "))
+		note = fmt.Sprintf("Muster has left %s running, because a new node has already registered; a resumed run finishes the replacement", humanize.FirstFew(detached, ", "))
 	}
 	return note, errors.Join(errs...)
 }
