@@ -10,6 +10,7 @@ package trial
 import (
 	"crypto/sha256"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"sigs.k8s.io/yaml" // kOps reads specs with this package, for which an unquoted "no" is false
@@ -143,6 +144,11 @@ func checkOriginal(c *cluster.Cluster, r kops.Release) error {
 func nameOfCopy(state, original string) string {
 	return fmt.Sprintf("trial-%.4x.k8s.local", sha256.Sum256([]byte(strings.TrimSuffix(state, "/")+"/"+original)))
 }
+
+var namesOfCopies = regexp.MustCompile(`^trial-[0-9a-f]{8}\.k8s\.local$`)
+
+// IsNameOfCopy reports whether a cluster has a name that [New] gives to a copy.
+func IsNameOfCopy(name string) bool { return namesOfCopies.MatchString(name) }
 
 // A document is a Cluster or an InstanceGroup.
 type document struct {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
+	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -40,9 +41,14 @@ func (m *migration) againWith(toKops kops.Release) shell.Line {
 	return line.Add("%s", m.answers.args())
 }
 
-// startCommand returns the command that starts a plan, and no other.
+// startCommand returns the command that starts a plan, and no other. It has --yes unless it would ask the operator.
 func (m *migration) startCommand(file plan.File) shell.Line {
-	return m.again().Add("--%s %s --yes", runFlag, runstate.RunID(file))
+	command := m.again().Add("--%s %s", runFlag, runstate.RunID(file))
+	if !m.yes && question.CanAsk(m.s) {
+		return command
+	}
+
+	return command.Add("--yes")
 }
 
 // repeatFlag returns a flag as it was given. A value that may contain a secret is replaced by its name, for the operator to fill in.

@@ -25,7 +25,15 @@ type caution struct {
 	finding, details string
 	// staysOnScreen means that no other caution takes its place above the question.
 	staysOnScreen bool
+	// heading stands above the whole text if the screen has no room for it. Default: risksHeading.
+	heading string
 }
+
+// The headings of the cautions that are printed above the plan, in their order.
+const (
+	testsHeading = "TESTS"
+	risksHeading = "RISKS"
+)
 
 // cautionIndent is the column at which the text of a caution begins.
 const cautionIndent = 4
@@ -40,7 +48,7 @@ func (c caution) fold(width int) []string {
 
 // shorten returns at most some rows. If the caution needs more, they end with where to read the rest.
 func (c caution) shorten(width, rows int) []string {
-	lines, where := c.fold(width), "... (see "+cmp.Or(c.finding, "RISKS")+" above)"
+	lines, where := c.fold(width), "... (see "+cmp.Or(c.finding, c.heading, risksHeading)+" above)"
 	for words := strings.Fields(c.text); len(lines) > rows && len(words) > 0; words = words[:len(words)-1] {
 		lines = console.FillParagraph(strings.Join(words, " ")+" "+where, width-cautionIndent)
 	}
@@ -51,6 +59,7 @@ func (c caution) shorten(width, rows int) []string {
 func cautionAboutTests(pl plan.Plan, operatorApplies bool) caution {
 	sentence, isTested := tested.Describe(tested.ClusterOf(pl, operatorApplies))
 	c := caution{severity: audit.Info, text: strings.TrimSuffix(sentence, ".")}
+	c.heading, c.staysOnScreen = testsHeading, true // it says that Muster has never run in a real account
 	if !isTested {
 		c.severity = audit.High
 	}

@@ -8,11 +8,13 @@ import (
 	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/trial"
 )
 
-// endDryRun prints the last line of a dry run without blockers. Its credentials may lack what a drain needs, or what the audit reads.
-func (m *migration) endDryRun(file plan.File, deniedAccess, deniedReads []string) {
+// endDryRun prints the last lines of a dry run without blockers. Its credentials may lack what a drain needs, or what the audit reads.
+func (m *migration) endDryRun(seen *observe.Cluster, file plan.File, deniedAccess, deniedReads []string) {
 	verdict, with := "Ready", ""
 	if len(deniedAccess) > 0 {
 		verdict, with = "Not ready: "+describeDenied(deniedAccess), " with an admin's credentials"
@@ -22,7 +24,18 @@ func (m *migration) endDryRun(file plan.File, deniedAccess, deniedReads []string
 			console.PrintAdvice(m.s.Out, m.s.Width(), "unknown", what)
 		}
 	}
+
+	if canBeTriedOnACopy(seen.Spec, file.Problem.From) {
+		fmt.Fprintf(m.s.Out, "To try the migration on a small copy first: %s\n", m.Shell().Muster("trial").Add("> trial.yaml"))
+	}
 	fmt.Fprintf(m.s.Out, "%s. %s To start%s: %s\n", verdict, nothingChanged, with, m.startCommand(file))
+}
+
+// canBeTriedOnACopy reports whether muster trial copies a cluster, which is no copy itself. from is the DNS mode that its nodes have.
+func canBeTriedOnACopy(spec *cluster.Cluster, from cluster.DNSMode) bool {
+	hasBegunByHand := spec.UsesNoneDNS() && from != cluster.Gossip
+
+	return spec.Cloud == cluster.AWS && !hasBegunByHand && !trial.IsNameOfCopy(spec.Name)
 }
 
 // usesTerraformOutsideAWS reports whether a migration is of the one kind that no test runs with the real kOps.

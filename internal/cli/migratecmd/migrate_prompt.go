@@ -74,11 +74,16 @@ func (p prompt) printOmitted(w io.Writer) {
 			omitted = append(omitted, c.caution)
 		}
 	}
-	for i, c := range slices.DeleteFunc(omitted, func(c caution) bool { return c.finding != "" }) {
-		if i == 0 {
-			fmt.Fprintln(w, "\nRISKS")
+	omitted = slices.DeleteFunc(omitted, func(c caution) bool { return c.finding != "" })
+
+	for _, heading := range []string{testsHeading, risksHeading} {
+		isElsewhere := func(c caution) bool { return cmp.Or(c.heading, risksHeading) != heading }
+		for i, c := range slices.DeleteFunc(slices.Clone(omitted), isElsewhere) {
+			if i == 0 {
+				fmt.Fprintf(w, "\n%s\n", heading)
+			}
+			console.PrintAdvice(w, p.width, "-", cmp.Or(c.details, c.text+"."))
 		}
-		console.PrintAdvice(w, p.width, "-", cmp.Or(c.details, c.text+"."))
 	}
 }
 

@@ -110,6 +110,21 @@ func TestWarningsThatDoNotFitAreCountedAndStandAbove(t *testing.T) {
 	}
 }
 
+func TestHowFarMusterIsTestedStaysOnAFullScreenAndIsNoRisk(t *testing.T) {
+	cautions := []caution{cautionAboutTests(plan.Plan{}, false)}
+	cautions[0].severity, cautions[0].text = audit.Info, "Tested "+strings.Repeat("at length ", 20)+"to the end"
+	for range 20 {
+		cautions = append(cautions, caution{severity: audit.Medium, text: "A risk"})
+	}
+
+	var shown strings.Builder
+	p := newPrompt("PLAN\n", cautions, 80, 12)
+	p.printOmitted(&shown)
+	p.print(&shown)
+
+	wantInOrder(t, strings.Join(strings.Fields(shown.String()), " "), "TESTS - Tested", "to the end. RISKS - A risk", "BEFORE YOU START", "- Tested", "(see TESTS above)")
+}
+
 func TestThePromptSaysWhichChecksHaveFailed(t *testing.T) {
 	p := proposalWithWarnings()
 	file := &p.preview.cfg.Plan

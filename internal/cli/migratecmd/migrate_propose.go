@@ -69,7 +69,7 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 	case isAnother:
 		return console.Refusef("this is not the plan of run %s, since the cluster, the flags or Muster have changed; nothing was changed. To start this one: %s", console.Cell(m.onlyRun), m.startCommand(file))
 	case onlyShows:
-		m.endDryRun(file, d.Denied, d.Upgrade.Denied)
+		m.endDryRun(seen, file, d.Denied, d.Upgrade.Denied)
 		return nil
 	}
 	r.start = m.startCommand(file)

@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
@@ -53,14 +54,37 @@ func TestTheCommandAfterABlockerHasTheReleaseThatItsFixAsksFor(t *testing.T) {
 }
 
 func TestAKubeconfigThatCannotDrainIsNotReady(t *testing.T) {
-	denied := []string{"evict pods", "patch nodes"}
+	denied, seen := []string{"evict pods", "patch nodes"}, &observe.Cluster{Spec: new(cluster.Cluster)}
 	m, said := parsedMigration(t, "--dry-run", "--kops=./new", "--kops-before=./old")
-	if m.endDryRun(plan.File{}, denied, nil); !strings.HasPrefix(said.String(), "Not ready: the kubeconfig's user may not evict pods or patch nodes.") {
+	if m.endDryRun(seen, plan.File{}, denied, nil); !strings.HasPrefix(said.String(), "Not ready: the kubeconfig's user may not evict pods or patch nodes.") {
 		t.Errorf("the dry run ends with %q", said)
 	}
 	said.Reset()
-	if m.endDryRun(plan.File{}, nil, nil); !strings.HasPrefix(said.String(), "Ready.") || !strings.Contains(said.String(), "--kops ./new --kops-before ./old") {
+	if m.endDryRun(seen, plan.File{}, nil, nil); !strings.HasPrefix(said.String(), "Ready.") || !strings.Contains(said.String(), "--kops ./new --kops-before ./old") {
 		t.Errorf("with an admin's kubeconfig, the dry run ends with %q", said)
+	}
+}
+
+func TestADryRunOffersOnlyATrialThatCanBeMade(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		spec cluster.Cluster
+		from cluster.DNSMode
+		want bool
+	}{
+		{"gossip on AWS", cluster.Cluster{Cloud: cluster.AWS}, cluster.Gossip, true},
+		{"hybrid", cluster.Cluster{Cloud: cluster.AWS}, cluster.Hybrid, true},
+		{"None is only in the spec", cluster.Cluster{Cloud: cluster.AWS, DNSType: cluster.DNSNone}, cluster.Gossip, true},
+		{"None is partly applied", cluster.Cluster{Cloud: cluster.AWS, DNSType: cluster.DNSNone}, cluster.Hybrid, false},
+		{"a copy", cluster.Cluster{Cloud: cluster.AWS, Name: "trial-7d1aad0d.k8s.local"}, cluster.Gossip, false},
+		{"another cloud", cluster.Cluster{Cloud: cluster.GCE}, cluster.Gossip, false},
+	} {
+		m, said := parsedMigration(t, "--dry-run")
+		m.endDryRun(&observe.Cluster{Spec: &tt.spec}, plan.File{Plan: plan.Plan{Problem: plan.Problem{From: tt.from}}}, nil, nil)
+
+		if got := strings.Contains(said.String(), "muster trial lyra.k8s.local > trial.yaml"); got != tt.want || !strings.HasSuffix(said.String(), " --yes\n") {
+			t.Errorf("%s: without a terminal, the dry run ends with %q", tt.name, said)
+		}
 	}
 }
 
