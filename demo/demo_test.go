@@ -38,12 +38,15 @@ var clusters = map[string]func(context.Context, *testing.T) (*simulation, error)
 	},
 }
 
+// roles are the values of clusterVariable with which the test binary does something else than the demo, and exits.
+var roles = map[string]func(){redirected: rollBackWithRedirectedOutput}
+
 func TestMain(m *testing.M) {
 	if create := clusters[os.Getenv(clusterVariable)]; create != nil {
 		run(0, create)
 	}
-	if os.Getenv(clusterVariable) == redirected {
-		rollBackWithRedirectedOutput()
+	if play := roles[os.Getenv(clusterVariable)]; play != nil {
+		play()
 	}
 	m.Run()
 }

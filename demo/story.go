@@ -155,7 +155,10 @@ says how it is tested. To check a cluster of yours without changing it, run:
 
 // muster runs a command on the cluster, and returns its exit code.
 func (s *story) muster(ctx context.Context, command string, flags ...string) int {
-	args := append([]string{command, clusterName}, flags...)
+	return s.musterWith(ctx, append([]string{command, clusterName}, flags...))
+}
+
+func (s *story) musterWith(ctx context.Context, args []string) int {
 	fmt.Fprintln(s.streams.Out)
 	s.command("muster " + strings.Join(args, " "))
 	ctx, stop := s.clock.interruptible(ctx)
