@@ -18,8 +18,8 @@ func TestTheDocumentedStepsAreThoseOfThePlans(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := regexp.MustCompile("(?m)^\\|[^|]+\\| `([a-z-]+)` \\| (\\d*) ?\\| (\\d*) ?\\|").FindAllStringSubmatch(string(page), -1)
-	for kops, column := range map[string]int{"1.35": 2, "1.36": 3} {
+	numberAndID := regexp.MustCompile("(\\d+) (?:\\| )?`([a-z-]+)`")
+	for kops, heading := range map[string]string{"1.35": "## From gossip", "1.36": "## From hybrid"} {
 		var out bytes.Buffer
 		args := []string{"plan", "-f", filepath.Join(root, "examples", "atlas.k8s.local.yaml"), "--kops-version", kops}
 		if code := cli.Main(args, strings.NewReader(""), &out, &out); code != cli.ExitOK {
@@ -29,10 +29,10 @@ func TestTheDocumentedStepsAreThoseOfThePlans(t *testing.T) {
 		for _, m := range regexp.MustCompile(`(?m)^ +(\d+)  .*\(([a-z-]+)\)`).FindAllStringSubmatch(out.String(), -1) {
 			planned[m[2]] = m[1]
 		}
-		for _, row := range rows {
-			if row[column] != "" {
-				documented[row[1]] = row[column]
-			}
+		_, section, _ := strings.Cut(string(page), heading)
+		section, _, _ = strings.Cut(section, "\n## ")
+		for _, m := range numberAndID.FindAllStringSubmatch(section, -1) {
+			documented[m[2]] = m[1]
 		}
 		if diff := cmp.Diff(planned, documented); diff != "" || len(planned) == 0 {
 			t.Errorf("the numbers of %d steps from kOps %s (-planned +documented):\n%s", len(planned), kops, diff)
