@@ -148,7 +148,14 @@ func TestTheCommandsOfADryRunLeadThroughTheTrialAndThePrompt(t *testing.T) {
 		t.Fatalf("this command has not asked: %s", start)
 	}
 	d.Type(clusterName + "\r")
-	d.Expect(`^step +1/`)
+	d.Answer(aboutAWorkload, "stop")
+	d.wantCode(cli.ExitFailed)
+
+	d.run(rollback + " --dry-run")
+	d.Expect(`leave out --dry-run\.$`)
+	d.wantCode(cli.ExitOK)
+	d.run(rollback)
+	d.Expect(toRollBack)
 }
 
 // The fake caffeinate exits at once, since simulated time would wait for it.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
@@ -49,7 +50,7 @@ func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, r ope
 	if err == nil {
 		err = addSpecDiffs(ctx, &p.Preview, cfg)
 	}
-	return dryRun{Preview: p, cfg: cfg, shadow: o.shadow, verbose: o.verbose, hasDryRunFlag: o.dryRun}, err
+	return dryRun{Preview: p, cfg: cfg, shadow: o.shadow, verbose: o.verbose, hasDryRunFlag: o.dryRun, wouldAsk: o.short && question.CanAsk(s)}, err
 }
 
 // dryRun is a preview with what is needed to print it.
@@ -58,6 +59,8 @@ type dryRun struct {
 	cfg             reconcile.Config
 	shadow, verbose bool
 	hasDryRunFlag   bool
+	// wouldAsk means that the command asks the operator unless it has --dry-run or --yes.
+	wouldAsk bool
 }
 
 // dryRunJSON is what a dry run prints as JSON.

@@ -82,11 +82,15 @@ func describeDenied(access []string) string {
 // nextCommand says what to type to do what the dry run shows.
 func (d dryRun) nextCommand() string {
 	how := "add --yes."
-	if d.shadow {
+	switch {
+	case d.shadow:
 		how = "use --yes instead of --shadow."
-	} else if d.hasDryRunFlag {
+	case d.hasDryRunFlag && d.wouldAsk:
+		how = "leave out --dry-run."
+	case d.hasDryRunFlag:
 		how = "use --yes instead of --dry-run."
 	}
+
 	switch {
 	case d.Direction == journal.Abort || d.Control.Abort != nil:
 		return "To abort the run, " + how
