@@ -28,6 +28,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/labcmd"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/awslogin"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
@@ -95,7 +96,7 @@ func Run(ctx context.Context, s console.Streams, args []string) int {
 	root.SetIn(s.In)
 	root.SetOut(s.Out)
 	root.SetErr(s.Err)
-	err := root.ExecuteContext(ctx)
+	err := root.ExecuteContext(awslogin.NewContext(ctx))
 	printed.Flush()
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintln(s.Err, "muster: interrupted")

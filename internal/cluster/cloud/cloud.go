@@ -52,8 +52,11 @@ type Self struct {
 var (
 	// ErrNotFound: the provider answered that it does not exist.
 	ErrNotFound = errors.New("not found")
-	// ErrDenied: the credentials are missing, expired or insufficient.
+	// ErrDenied: the cloud has refused the credentials, or they lack a permission.
 	ErrDenied = errors.New("denied")
+	// ErrNoCredentials: no request was sent, because there are no credentials to sign it, as after a login has ended. It is not
+	// ErrDenied, after which some callers go on without the permission.
+	ErrNoCredentials = errors.New("no credentials")
 	// ErrTransient: throttled or unreachable until the deadline; a retry may succeed.
 	ErrTransient = errors.New("no answer")
 	// ErrUsage: the configuration is wrong, such as a region that does not exist.

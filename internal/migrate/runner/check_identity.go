@@ -35,7 +35,7 @@ func (r *Runner) verifyCloud(ctx context.Context) (err error) {
 		r.provider = unverifiedProvider{r.provider, err}
 		r.config.Identity = r.request.History.Last().Identity
 		return nil
-	case errors.Is(err, cloud.ErrUsage), errors.Is(err, cloud.ErrDenied), errors.Is(err, cloud.ErrNotFound):
+	case errors.Is(err, cloud.ErrUsage), errors.Is(err, cloud.ErrDenied), errors.Is(err, cloud.ErrNoCredentials), errors.Is(err, cloud.ErrNotFound):
 		return &InputError{err}
 	default:
 		return err

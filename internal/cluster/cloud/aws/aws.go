@@ -16,11 +16,9 @@ import (
 	"fmt"
 	"math"
 	"net/http"
-	"net/url"
 	"os"
 	"regexp"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -37,6 +35,7 @@ import (
 	"github.com/aws/smithy-go/logging"
 	"github.com/aws/smithy-go/middleware"
 
+	"github.com/muster-dev/muster/internal/cluster/awslogin"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
@@ -122,14 +121,13 @@ type Provider struct {
 	region  string
 	timeout time.Duration
 
-	credentials    aws.CredentialsProvider
-	hadCredentials atomic.Bool
-	ec2            ec2API
-	autoscaling    autoscalingAPI
-	elbv2          elbv2API
-	elb            elbAPI
-	iam            iamAPI
-	imds           imdsAPI
+	credentials aws.CredentialsProvider
+	ec2         ec2API
+	autoscaling autoscalingAPI
+	elbv2       elbv2API
+	elb         elbAPI
+	iam         iamAPI
+	imds        imdsAPI
 
 	boots bootCache
 }
@@ -189,8 +187,13 @@ func (c Config) load(ctx context.Context) (aws.Config, error) {
 	case !regionName.MatchString(cfg.Region):
 		return aws.Config{}, fmt.Errorf("%q is not an AWS region; use one such as us-east-1: %w", cfg.Region, cloud.ErrUsage)
 	}
-	if role := os.Getenv(roleVariable); role != "" && !c.OnInstance {
-		cfg.Credentials = assumeRole(cfg, role)
+
+	role := ""
+	if !c.OnInstance {
+		role = os.Getenv(awslogin.RoleVariable)
+	}
+	if err := awslogin.FromContext(ctx).Use(ctx, &cfg, role); err != nil {
+		return aws.Config{}, fmt.Errorf("read the AWS configuration: %s: %w", oneLine(err.Error()), cloud.ErrUsage)
 	}
 	return cfg, nil
 }
@@ -219,18 +222,9 @@ func noRetryIfUntrusted(err error) aws.Ternary {
 
 // authenticate checks that there are credentials, so that their lack is one error and not one per call.
 func (p *Provider) authenticate(ctx context.Context) error {
-	if _, err := p.credentials.Retrieve(ctx); err != nil {
-		if ctx.Err() != nil {
-			return fmt.Errorf("find AWS credentials: %w: %w", ctx.Err(), cloud.ErrTransient)
-		}
-		if p.hadCredentials.Load() && errors.As(err, new(*url.Error)) {
-			return fmt.Errorf("renew the AWS credentials: %w", err) // the network has failed, so nothing was denied
-		}
-		if errors.Is(err, errRole) {
-			return fmt.Errorf("%s: %w", oneLine(err.Error()), cloud.ErrDenied)
-		}
-		return fmt.Errorf("no AWS credentials (tried environment, profile, instance); set AWS_PROFILE or log in: %w", cloud.ErrDenied)
+	_, err := p.credentials.Retrieve(ctx)
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("find AWS credentials: %w: %w", ctx.Err(), cloud.ErrTransient)
 	}
-	p.hadCredentials.Store(true)
-	return nil
+	return err
 }

@@ -2,15 +2,10 @@ package aws
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
-	"github.com/aws/aws-sdk-go-v2/service/sts"
 )
 
 // Session reports whether the credentials are temporary ones that the SDK cannot renew, because it read them once from the
@@ -25,22 +20,4 @@ func (p *Provider) Session(ctx context.Context) (expires time.Time, temporary bo
 		expires, _ = time.Parse(time.RFC3339, os.Getenv("AWS_CREDENTIAL_EXPIRATION"))
 	}
 	return expires, true
-}
-
-// roleVariable names a role that kOps assumes for the cloud's APIs, but not for the state store
-// (v1.36.2:upup/pkg/fi/cloudup/awsup/aws_cloud.go:298).
-const roleVariable = "KOPS_AWS_ROLE_ARN"
-
-var errRole = errors.New("cannot assume the role of " + roleVariable)
-
-// assumeRole returns credentials of a role, which are renewed with those of cfg.
-func assumeRole(cfg aws.Config, role string) aws.CredentialsProvider {
-	assumed := stscreds.NewAssumeRoleProvider(sts.NewFromConfig(cfg), role)
-	return aws.NewCredentialsCache(aws.CredentialsProviderFunc(func(ctx context.Context) (aws.Credentials, error) {
-		c, err := assumed.Retrieve(ctx)
-		if err != nil {
-			return c, fmt.Errorf("%w: %w", errRole, err)
-		}
-		return c, nil
-	}))
 }

@@ -14,6 +14,7 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/smithy-go"
 
+	"github.com/muster-dev/muster/internal/cluster/awslogin"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 )
@@ -72,10 +73,15 @@ func classifyError(a action, err, last error) error {
 		api      smithy.APIError
 		response *awshttp.ResponseError
 		dns      *net.DNSError
+		login    *awslogin.Error
 	)
 	switch {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("%s: interrupted: %w", a, context.Canceled)
+	case errors.As(err, &login) && login.IsRefusal():
+		return login
+	case errors.As(err, &login):
+		return fmt.Errorf("%s: %s: %w", a, login.What, cloud.ErrTransient)
 	case errors.Is(err, context.DeadlineExceeded) && last != nil:
 		return fmt.Errorf("%w within the deadline", classifyError(a, last, nil))
 	case errors.Is(err, context.DeadlineExceeded):

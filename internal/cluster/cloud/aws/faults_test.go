@@ -357,7 +357,7 @@ func TestNoCredentialsIsOneError(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.Observe(t.Context()); !errors.Is(err, cloud.ErrDenied) || !strings.Contains(err.Error(), "AWS_PROFILE") {
+	if _, err := p.Observe(t.Context()); !errors.Is(err, cloud.ErrNoCredentials) || !strings.Contains(err.Error(), "AWS_PROFILE") {
 		t.Errorf("error %v", err)
 	}
 	if len(f.asked) > 0 {

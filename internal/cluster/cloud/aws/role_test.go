@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-dev/muster/internal/cluster/awslogin"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
@@ -25,7 +26,7 @@ func TestTheRoleThatKopsAssumesIsAssumed(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "OWN")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "s")
 	open := func(role string) *Provider {
-		t.Setenv(roleVariable, role)
+		t.Setenv(awslogin.RoleVariable, role)
 		p, err := New(t.Context(), Config{Cluster: "a.k8s.local", Region: "us-east-1", Endpoint: sts.URL})
 		if err != nil {
 			t.Fatal(err)
@@ -35,7 +36,7 @@ func TestTheRoleThatKopsAssumesIsAssumed(t *testing.T) {
 	if c, err := open(allowed).credentials.Retrieve(t.Context()); err != nil || c.AccessKeyID != "ASSUMED" {
 		t.Errorf("got key %q, %v", c.AccessKeyID, err)
 	}
-	if err := open(allowed + "-other").authenticate(t.Context()); !errors.Is(err, cloud.ErrDenied) || !strings.Contains(err.Error(), roleVariable) {
-		t.Errorf("got %v; want a denial that names the variable", err)
+	if err := open(allowed + "-other").authenticate(t.Context()); !errors.Is(err, cloud.ErrNoCredentials) || !strings.Contains(err.Error(), awslogin.RoleVariable) {
+		t.Errorf("got %v; want a refusal that names the variable", err)
 	}
 }

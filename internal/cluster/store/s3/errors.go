@@ -10,12 +10,17 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/smithy-go"
 
+	"github.com/muster-dev/muster/internal/cluster/awslogin"
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
 
 // classifyError adds a kind to an error and, where the user can correct it, the remedy. The key is empty for the store
 // as a whole.
 func (s *Store) classifyError(ctx context.Context, verb, key string, err error) error {
+	if errors.As(err, new(*awslogin.Error)) {
+		return s.errNoCredentials(err)
+	}
+
 	where := s.url
 	if key != "" {
 		where = store.Where(s, key)
@@ -30,7 +35,7 @@ func (s *Store) classifyError(ctx context.Context, verb, key string, err error) 
 	case "NoSuchBucket":
 		return s.errNoBucket(err)
 	case "ExpiredToken", "ExpiredTokenException", "RequestExpired", "TokenRefreshRequired":
-		return &store.Error{Where: s.url, What: "the credentials have expired", Next: "log in again (aws sso login, or a new session), then repeat the command", Err: store.ErrDenied}
+		return &store.Error{Where: s.url, What: "the credentials have expired", Next: "log in again, and check this machine's clock", Err: store.ErrDenied}
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "UnrecognizedClientException":
 		return &store.Error{
 			Where: s.url, What: fmt.Sprintf("the server does not know these credentials (%s)", code),
@@ -104,15 +109,18 @@ func (s *Store) errNoBucket(err error) error {
 	}
 }
 
+// errNoCredentials names the store in an [awslogin.Error], and returns any other error as it is.
 func (s *Store) errNoCredentials(err error) error {
-	f := &store.Error{
-		Where: s.url, What: "no credentials (tried environment, profile, instance)",
-		Next: "set AWS_PROFILE, or run with --state file://...", Err: store.ErrDenied,
+	login, ok := errors.AsType[*awslogin.Error](err)
+	if !ok {
+		return err
 	}
-	if err != nil && strings.Contains(err.Error(), "expired") {
-		f.What, f.Next = "the credentials have expired", "log in again with aws sso login, then repeat the command"
+
+	kind := store.ErrTransient
+	if login.IsRefusal() {
+		kind = store.ErrDenied
 	}
-	return f
+	return &store.Error{Where: s.url, What: login.What, Next: login.Next, Err: errors.Join(kind, login)}
 }
 
 // unwrapSDK returns the cause of an error without the SDK's wrappers.

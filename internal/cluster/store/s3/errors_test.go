@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -140,8 +141,8 @@ func TestMissingCredentialsErrorListsWhatWasTried(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
 	_, err := s3.Open(t.Context(), s3.Config{Bucket: "kops-state", Endpoint: "http://127.0.0.1:1"})
-	want := "s3://kops-state: no credentials (tried environment, profile, instance); set AWS_PROFILE, or run with --state file://..."
-	if err == nil || err.Error() != want {
+	want := regexp.MustCompile(`^s3://kops-state: no AWS credentials in the environment, a profile or the instance metadata \(.+\); set AWS_PROFILE or`)
+	if !errors.Is(err, store.ErrDenied) || !want.MatchString(err.Error()) {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go/logging"
 
+	"github.com/muster-dev/muster/internal/cluster/awslogin"
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
 
@@ -38,7 +39,7 @@ const (
 	maxAttempts    = 6
 	maxBackoff     = 5 * time.Second
 	requestTimeout = time.Minute
-	// openTimeout bounds the credential chain and finding the bucket's region.
+	// openTimeout bounds finding the bucket's region.
 	openTimeout = 15 * time.Second
 	// fallbackRegion is the region whose endpoint is asked for a bucket's region.
 	fallbackRegion = "us-east-1"
@@ -79,8 +80,6 @@ type Store struct {
 
 // Open finds credentials and, on Amazon, the bucket and its region.
 func Open(ctx context.Context, c Config) (*Store, error) {
-	ctx, cancel := context.WithTimeout(ctx, openTimeout)
-	defer cancel()
 	s := &Store{bucket: c.Bucket, endpoint: c.Endpoint}
 	c.Scheme = cmp.Or(c.Scheme, "s3")
 	s.url = c.Scheme + "://" + c.Bucket
@@ -93,29 +92,12 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	if known := s.acl.Values(); s.acl != "" && !slices.Contains(known, s.acl) {
 		return nil, &store.Error{Where: s.url, What: fmt.Sprintf("KOPS_STATE_S3_ACL %.40q is not an S3 object ACL", s.acl), Next: "set bucket-owner-full-control, or unset it"}
 	}
-	load := []func(*config.LoadOptions) error{
-		config.WithRetryer(func() aws.Retryer { return retryer() }),
-		config.WithHTTPClient(awshttp.NewBuildableClient().WithTimeout(requestTimeout)),
-		config.WithLogger(logging.Nop{}), // it would write to standard error; errors are returned
-	}
-	if c.Region != "" {
-		load = append(load, config.WithRegion(c.Region))
-	}
-	if c.AccessKey != "" {
-		load = append(load, config.WithCredentialsProvider(credentials.NewStaticCredentialsProvider(c.AccessKey, c.SecretKey, "")))
-	}
-	cfg, err := config.LoadDefaultConfig(ctx, load...)
+	cfg, err := s.loadConfig(ctx, c)
 	if err != nil {
 		return nil, &store.Error{Where: s.url, What: fmt.Sprintf("the AWS configuration cannot be used: %v", err), Next: "correct AWS_PROFILE or the files that it names", Err: err}
 	}
-	if cfg.Credentials == nil {
-		return nil, s.errNoCredentials(nil)
-	}
 	if _, err := cfg.Credentials.Retrieve(ctx); err != nil {
 		return nil, s.errNoCredentials(err)
-	}
-	if cfg.Region == "" {
-		cfg.Region, s.regionAssumed = fallbackRegion, true
 	}
 	s.initClient(cfg)
 	if s.endpoint == "" {
@@ -124,6 +106,34 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 		}
 	}
 	return s, nil
+}
+
+// loadConfig returns the SDK's configuration. A store without keys of its own shares the credentials of the command's other clients.
+func (s *Store) loadConfig(ctx context.Context, c Config) (aws.Config, error) {
+	options := []func(*config.LoadOptions) error{
+		config.WithRetryer(func() aws.Retryer { return retryer() }),
+		config.WithHTTPClient(awshttp.NewBuildableClient().WithTimeout(requestTimeout)),
+		config.WithLogger(logging.Nop{}), // it would write to standard error; errors are returned
+	}
+	if c.Region != "" {
+		options = append(options, config.WithRegion(c.Region))
+	}
+	if c.AccessKey != "" {
+		options = append(options, config.WithCredentialsProvider(credentials.NewStaticCredentialsProvider(c.AccessKey, c.SecretKey, "")))
+	}
+
+	cfg, err := config.LoadDefaultConfig(ctx, options...)
+	if err != nil {
+		return cfg, err
+	}
+	if cfg.Region == "" {
+		cfg.Region, s.regionAssumed = fallbackRegion, true
+	}
+
+	if c.AccessKey == "" {
+		err = awslogin.FromContext(ctx).Use(ctx, &cfg, "")
+	}
+	return cfg, err
 }
 
 func retryer() aws.Retryer {
@@ -153,6 +163,9 @@ func (s *Store) initClient(cfg aws.Config) {
 // findRegion asks Amazon for the bucket's region, which may differ from the configured one. If the response does not tell,
 // the first read or write fails with it.
 func (s *Store) findRegion(ctx context.Context, cfg aws.Config) error {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+
 	head, err := s.client.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &s.bucket})
 	region := ""
 	switch {

@@ -82,11 +82,17 @@ func (d *diagnosis) cause() string { return cmp.Or(d.denial, d.fatal, d.last) }
 // networkFailure matches the errors of Go's package net for a request that got no answer.
 var networkFailure = regexp.MustCompile(`\b(dial|read|write) (tcp|udp)\b|TLS handshake timeout`)
 
-// Classify marks an error of kops as [retry.Unanswered] if its text says that the network has failed. It leaves out the
-// failure of a task, which kops has retried for ten minutes.
+// expiredToken matches AWS's refusal of a session that has just expired. kOps renews credentials only once they have expired by this
+// machine's clock, whereas the next kops begins with new ones.
+var expiredToken = regexp.MustCompile(`api error (ExpiredToken|RequestExpired)`)
+
+// Classify marks an error of kops as [retry.Unanswered] if its text says that the network has failed, or that its credentials have
+// expired. It leaves out the failure of a task, which kops has retried for ten minutes.
 func Classify(err error) error {
 	failed, _ := errors.AsType[*RunError](err)
-	if hasRetried := failed != nil && failed.Done != ""; !hasRetried && networkFailure.MatchString(err.Error()) {
+	hasRetried := failed != nil && failed.Done != ""
+	mayPass := networkFailure.MatchString(err.Error()) || expiredToken.MatchString(err.Error())
+	if mayPass && !hasRetried {
 		return retry.Unanswered(err)
 	}
 	return err

@@ -57,3 +57,10 @@ func TestOnlyAFailureOfTheNetworkBeforeTheFirstTaskIsRepeated(t *testing.T) {
 		}
 	}
 }
+
+func TestAKopsWhoseSessionHasJustExpiredIsRepeated(t *testing.T) {
+	failure := &RunError{Cause: "operation error S3: GetObject, https response error StatusCode: 400, api error ExpiredToken: The provided token has expired."}
+	if !retry.IsUnanswered(Classify(failure)) {
+		t.Error("it is not")
+	}
+}

@@ -49,7 +49,7 @@ func Unanswered(err error) error { return unansweredError{err} }
 // IsDenied reports whether credentials lack a permission, or have expired. The API server's 401 does not count, since a credential
 // plugin then gets a new token.
 func IsDenied(err error) bool {
-	return isForbidden(err) || errors.Is(err, cloud.ErrDenied) || errors.Is(err, store.ErrDenied)
+	return isForbidden(err) || errors.Is(err, cloud.ErrDenied) || errors.Is(err, cloud.ErrNoCredentials) || errors.Is(err, store.ErrDenied)
 }
 
 // isForbidden recognizes client-go's StatusError with the code 403 by its shape. Packages with fuzzers import this one, so it must not
