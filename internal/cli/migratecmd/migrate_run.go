@@ -176,7 +176,11 @@ func (m *migration) askToContinue(ctx context.Context, view statusView, approves
 	if view.canRollBack() {
 		choices = []string{question.Yes, question.Rollback, question.Later}
 	}
-	if answer, err = question.Choose(ctx, m.s, text, choices...); answer != question.Yes || !approves {
+	answer, err = question.Choose(ctx, m.s, text, choices...)
+	if err == nil && answer != question.Later {
+		err = awaitLoginIfEnded(ctx, m.s, true) // the question may have been open for days
+	}
+	if err != nil || answer != question.Yes || !approves {
 		return answer, err
 	}
 	if agreed, err := question.DespiteMissingBackup(ctx, m.s, view.at.store, view.at.record.Plan, step); !agreed {
@@ -188,7 +192,7 @@ func (m *migration) askToContinue(ctx context.Context, view statusView, approves
 // proceed runs a plan, and asks at the approval that it ends at.
 func (m *migration) proceed(ctx context.Context, r openRun, consent runner.Consent) error {
 	cfg := r.Config()
-	result, err := m.runLive(ctx, m.s, r, consent)
+	result, err := m.runAcrossLogins(ctx, m.s, r, consent)
 	if err == nil && result.Stop.Cause == runstate.CauseWorkload && question.CanAsk(m.s) && !m.yes {
 		return m.askAboutWorkloads(ctx, result, cfg)
 	}

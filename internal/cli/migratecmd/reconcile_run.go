@@ -83,7 +83,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 		return o.askAndRollBack(ctx, s, r, func() error { return nil })
 	}
 	statestore.PrintUpgrade(s.Err, console.PageWidth, r.Upgrade())
-	result, err := o.runLive(ctx, s, r, r.Consent())
+	result, err := o.runAcrossLogins(ctx, s, r, r.Consent())
 	return o.finish(ctx, s, r, result, err)
 }
 
@@ -111,6 +111,9 @@ func (o *reconcileOptions) openRun(cmd *cobra.Command, s console.Streams, q runn
 	q.Owner, q.BinaryVersion, q.Shell, q.State = lock.Self(), daemon.Version(), o.Shell(), o.State
 	if q.Wait = o.wait; !cmd.Flags().Changed("wait") {
 		q.Wait = console.IsTerminal(s.Err)
+	}
+	if err := awaitLoginIfEnded(cmd.Context(), s, q.Wait && !q.DryRun); err != nil {
+		return r, err
 	}
 
 	checks := checkReporter{o.reporter(s), s.BeginWait("Checking the cluster")}

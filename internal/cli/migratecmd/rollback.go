@@ -90,7 +90,7 @@ func (o *reconcileOptions) askAndRollBack(ctx context.Context, s console.Streams
 	if agreed, err := askForName(ctx, s, o.Name, "roll back"); !agreed {
 		return cmp.Or(err, declined())
 	}
-	result, err := o.runLive(ctx, s, r, r.ConsentTo(d.Preview))
+	result, err := o.runAcrossLogins(ctx, s, r, r.ConsentTo(d.Preview))
 	return o.finish(ctx, s, r, result, err)
 }
 

@@ -99,6 +99,7 @@ func (r *Runner) verifyAPI(ctx context.Context) error {
 	}
 
 	r.warnIfAWSCredentialsMayExpire(ctx, left)
+	r.warnIfLoginEnds(ctx, left)
 	r.config.Advise = adviseOnExpiry(ctx, r.api.Context, api.Expires, r.provider)
 	return nil
 }
@@ -193,6 +194,9 @@ func adviseOnExpiry(ctx context.Context, kubeContext string, kubeExpires time.Ti
 			}
 		}
 
+		if warning := describeEndOfLogin(ctx, "this step and its rollback", needed); warning != "" {
+			lines = append(lines, "warning: "+warning)
+		}
 		warn("the AWS credentials", cloudExpires)
 		warn(fmt.Sprintf("the credentials of context %q", kubeContext), kubeExpires)
 		return lines

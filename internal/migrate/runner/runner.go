@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster/awslogin"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube"
@@ -55,6 +56,9 @@ type Runner struct {
 	agreement Agreement
 	upgrade   audit.Upgrade
 	probePods admission
+
+	// lapse is the last lack of AWS credentials that has made a call of [Runner.Run] fail, or nil.
+	lapse *awslogin.Error
 }
 
 // Open makes the [Checks], and chooses the executor. It changes nothing. The caller calls [Runner.Close].
@@ -110,5 +114,9 @@ func (r *Runner) Run(ctx context.Context, consent Consent, flags []journal.Flag,
 	config.Admit = func(ctx context.Context) error { return r.admit(ctx, consent) }
 	config.Commit = func(ctx context.Context) (string, error) { return r.commit(ctx, consent) }
 	config.Begin = r.beginAccount
+
+	watch := watchLogin(ctx, progress)
+	defer func() { r.lapse = watch.Stop() }()
+
 	return reconcile.Run(ctx, config)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/lock"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 	"github.com/muster-dev/muster/internal/shell"
@@ -28,6 +29,9 @@ type Config struct {
 	Executor Executor
 	// Owner identifies the holder of the lock: user, host and process. Required.
 	Owner string
+	// Continues is the [Result.Lock] of the run that this one continues without asking the operator again. If anybody has had the lock
+	// since, the run ends at once with [lock.ErrTaken]. Default none.
+	Continues lock.State
 	// BinaryVersion is Muster's version, for the journal.
 	BinaryVersion string
 	// Shell is how suggested commands reach the cluster. Default: by its name alone.
@@ -148,6 +152,8 @@ type Result struct {
 	Workloads runstate.Workloads `json:"workloads,omitzero"`
 	// Account is set at the end of a migration, a rollback or an abort.
 	Account runstate.Account `json:"account,omitzero"`
+	// Lock is the lock as the run has acquired it, also with an error; zero if it has not.
+	Lock lock.State `json:"-"`
 	// KeptLock means that the lock could not be released. It expires by itself.
 	KeptLock bool `json:"-"`
 	// Prompt is set if the run waits for approval.

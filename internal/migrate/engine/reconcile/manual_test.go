@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
@@ -77,7 +78,7 @@ func TestAnActionThatNeedsConfirmationEndsTheRun(t *testing.T) {
 						"Do not run kops update or your pipelines until the run has ended.",
 					}},
 				}
-				if diff := cmp.Diff(want, s.run(t)); diff != "" {
+				if diff := cmp.Diff(want, s.run(t), cmpopts.IgnoreFields(want, "Lock")); diff != "" {
 					t.Fatalf("(-want +got):\n%s", diff)
 				}
 				do()

@@ -35,11 +35,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	cfg.Progress = redactedProgress{cfg.Progress}
 	ctx = retry.WithLog(ctx, cfg.Progress.Note)
 	name := cfg.Plan.Problem.Cluster
-	reason := fmt.Sprintf("plan %s, %s, %s", runstate.RunID(cfg.Plan), cfg.Plan.Problem.DescribeModes(), cfg.Direction.Label())
-	if last, err := lock.Inspect(ctx, cfg.Store, runstate.LockKey(name)); err == nil && last.Abandoned(time.Now()) {
-		cfg.Progress.Note(fmt.Sprintf("the lock of %s has expired and was not released; waiting %s to make sure that it is not being renewed", last.Owner, humanize.Duration(lock.WatchTime)))
-	}
-	held, err := lock.Acquire(ctx, cfg.Store, runstate.LockKey(name), cfg.Owner, reason)
+	held, err := acquireLock(ctx, cfg)
 	if err != nil {
 		return Result{}, err
 	}
@@ -66,6 +62,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	result, err := d.run(ctx)
 	stopRenewing()
 	renewal.Wait()
+	result.Lock = held.Acquired()
 	if result.Prompt == nil {
 		result.Stop = d.describeStop()
 	}
@@ -84,6 +81,20 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 		err = &UnfinishedError{err}
 	}
 	return result, err
+}
+
+// acquireLock takes the cluster's lock for a run.
+func acquireLock(ctx context.Context, cfg Config) (*lock.Lock, error) {
+	key := runstate.LockKey(cfg.Plan.Problem.Cluster)
+	reason := fmt.Sprintf("plan %s, %s, %s", runstate.RunID(cfg.Plan), cfg.Plan.Problem.DescribeModes(), cfg.Direction.Label())
+	if cfg.Continues.Token > 0 {
+		return lock.Reacquire(ctx, cfg.Store, key, cfg.Continues, reason)
+	}
+
+	if last, err := lock.Inspect(ctx, cfg.Store, key); err == nil && last.Abandoned(time.Now()) {
+		cfg.Progress.Note(fmt.Sprintf("the lock of %s has expired and was not released; waiting %s to make sure that it is not being renewed", last.Owner, humanize.Duration(lock.WatchTime)))
+	}
+	return lock.Acquire(ctx, cfg.Store, key, cfg.Owner, reason)
 }
 
 // cleanupTimeout bounds each thing done after an interruption or a failure (an

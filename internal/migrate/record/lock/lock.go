@@ -79,6 +79,8 @@ type Lock struct {
 	// expires is when the last successful renewal runs out. wallClock is [time.Now], except in a test.
 	expires   atomic.Pointer[time.Time]
 	wallClock func() time.Time
+	// denial is the error of the last renewal, if the state store has denied it.
+	denial atomic.Pointer[error]
 }
 
 // WatchTime is how long a lock that has expired without being released is watched before it is taken. Clocks differ, and
@@ -106,8 +108,29 @@ func Acquire(ctx context.Context, s store.Store, key, owner, reason string) (*Lo
 		if state, version, err = confirmAbandoned(ctx, s, key, state, version); err != nil {
 			return nil, err
 		}
-		now = time.Now().UTC()
 	}
+	return take(ctx, s, key, state, version, owner, reason)
+}
+
+// ErrTaken says that another process has taken or removed a lock since its owner last had it.
+var ErrTaken = errors.New("another process has taken or removed the lock meanwhile")
+
+// Reacquire takes a lock again that this process has released, or could neither renew nor release. It does not wait. Success proves that
+// nobody has had the lock in between, since each new owner and each [Break] raises the token. Otherwise the error is [ErrTaken].
+func Reacquire(ctx context.Context, s store.Store, key string, was State, reason string) (*Lock, error) {
+	state, version, err := readLockState(ctx, s, key)
+	if err != nil {
+		return nil, err
+	}
+	if !was.sameAcquisition(state) {
+		return nil, ErrTaken
+	}
+	return take(ctx, s, key, state, version, was.Owner, reason)
+}
+
+// take replaces a version of a lock's state by that of a new acquisition.
+func take(ctx context.Context, s store.Store, key string, state State, version store.Version, owner, reason string) (*Lock, error) {
+	now := time.Now().UTC()
 	l := &Lock{store: s, key: key, version: version, state: State{
 		Owner: owner, Reason: reason, Since: now, Expires: now.Add(LeaseDuration), Token: state.Token + 1, PIDSpace: pidSpace(),
 	}}
@@ -203,6 +226,9 @@ func readLockState(ctx context.Context, s store.Store, key string) (State, store
 // Token returns the fencing token that everything written under the lock carries.
 func (l *Lock) Token() uint64 { return l.state.Token }
 
+// Acquired returns the state in which the lock was acquired, for [Reacquire].
+func (l *Lock) Acquired() State { return l.holder }
+
 // Owner returns the owner that was given to Acquire.
 func (l *Lock) Owner() string { return l.state.Owner }
 
@@ -250,11 +276,19 @@ func (l *Lock) awaitExpiry(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		if expires := *l.expires.Load(); l.wallClock().After(expires) {
-			return fmt.Errorf("renew lock %s: %w: it expired at %s, because this machine was suspended or the state store did not respond",
-				l.key, ErrLost, expires.Format(time.RFC3339))
+		if l.wallClock().After(*l.expires.Load()) {
+			return l.errExpired()
 		}
 	}
+}
+
+// errExpired says why the lock was not renewed in time.
+func (l *Lock) errExpired() error {
+	why := errors.New("this machine was suspended or the state store did not respond")
+	if denial := l.denial.Load(); denial != nil {
+		why = fmt.Errorf("it could not be renewed: %w", *denial)
+	}
+	return fmt.Errorf("renew lock %s: %w: it expired at %s, because %w", l.key, ErrLost, l.expires.Load().Format(time.RFC3339), why)
 }
 
 func (l *Lock) keepRenewing(ctx context.Context) error {
@@ -273,7 +307,7 @@ func (l *Lock) keepRenewing(ctx context.Context) error {
 		case errors.Is(err, store.ErrConflict):
 			return fmt.Errorf("renew lock %s: %w: %w", l.key, ErrLost, err)
 		case !time.Now().Before(l.state.Expires):
-			return fmt.Errorf("renew lock %s: %w: this machine was suspended, or the state store did not respond before the lock expired: %w", l.key, ErrLost, err)
+			return l.errExpired()
 		default: // at the usual interval, two short losses of the network would cost the lock
 			tick.Reset(watchInterval)
 		}
@@ -290,6 +324,12 @@ func (l *Lock) renew(ctx context.Context) error {
 		l.state.Expires = previous
 	}
 	l.expires.Store(new(l.state.Expires))
+
+	if errors.Is(err, store.ErrDenied) {
+		l.denial.Store(&err)
+	} else if ctx.Err() == nil {
+		l.denial.Store(nil)
+	}
 	return err
 }
 
@@ -316,7 +356,7 @@ func (l *Lock) write(ctx context.Context) error {
 	if errors.Is(err, store.ErrConflict) {
 		current, currentVersion, readErr := readLockState(ctx, l.store, l.key)
 		switch {
-		case errors.Is(readErr, store.ErrTransient):
+		case errors.Is(readErr, store.ErrTransient), errors.Is(readErr, store.ErrDenied):
 			return readErr // whose the lock is remains unknown
 		case readErr != nil || !l.state.sameHolder(current):
 			return err
@@ -331,6 +371,8 @@ func (l *Lock) write(ctx context.Context) error {
 }
 
 // sameHolder reports whether o is a state of the same acquisition that was not released.
-func (s State) sameHolder(o State) bool {
-	return s.Token == o.Token && s.Owner == o.Owner && s.Since.Equal(o.Since) && !o.Released
+func (s State) sameHolder(o State) bool { return s.sameAcquisition(o) && !o.Released }
+
+func (s State) sameAcquisition(o State) bool {
+	return s.Token == o.Token && s.Owner == o.Owner && s.Since.Equal(o.Since)
 }
