@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/gossip/peer"
 	"github.com/muster-dev/muster/internal/node/daemon"
+	"github.com/muster-dev/muster/internal/testing/ssotest"
 )
 
 func TestMain(m *testing.M) {
@@ -25,7 +26,7 @@ func TestMain(m *testing.M) {
 	})
 }
 
-// inEmptyHome runs the tests without the user's ~/.kops.yaml and kubeconfig, from which commands take their defaults.
+// inEmptyHome runs the tests without the user's ~/.kops.yaml, kubeconfig and AWS credentials, from which commands take their defaults.
 type inEmptyHome struct{ *testing.M }
 
 func (m inEmptyHome) Run() int {
@@ -34,6 +35,12 @@ func (m inEmptyHome) Run() int {
 		panic(err)
 	}
 	defer os.RemoveAll(home)
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); ssotest.IsVariableOfAWS(name) {
+			os.Unsetenv(name)
+		}
+	}
+	os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	for name, value := range map[string]string{"GOPATH": build.Default.GOPATH, "HOME": home, "USERPROFILE": home, "KUBECONFIG": os.DevNull} {
 		os.Setenv(name, value)
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -21,6 +20,8 @@ import (
 type operatorOptions struct {
 	name, state, partition string
 	changes, addresses     bool
+	// own is read from the cluster that name and state select.
+	own ownResources
 }
 
 func newIAMOperator(s console.Streams) *cobra.Command {
@@ -39,9 +40,10 @@ them in every update. The identity also needs the permissions with which you run
 update cluster today. Do not attach the read-only policy to the same identity.
 
 With --changes and --name, the policy covers only that cluster: its node roles, resources
-with its KubernetesCluster tag, and its folder of the state store. Without --name, it
-covers every kOps cluster in the account, as a fleet needs. KOPS_CLUSTER_NAME and
-KOPS_STATE_STORE do not change the policy.
+with its KubernetesCluster tag, and its folder of the state store. With --state too, the
+command reads the cluster, and adds the load balancers and security groups that the spec
+names. Without --name, the policy covers every kOps cluster in the account, as a fleet
+needs. KOPS_CLUSTER_NAME and KOPS_STATE_STORE do not change the policy.
 
   muster iam operator-policy --state s3://kops-state > operator.json
   muster iam operator-policy --changes --name atlas.k8s.local --state s3://kops-state
@@ -50,15 +52,20 @@ KOPS_STATE_STORE do not change the policy.
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.partition = cmp.Or(o.partition, defaultPartition(cmd.Context(), ""))
-			p, err := o.policy()
-			if err != nil {
+			if err := o.checkFlags(); err != nil {
+				return err
+			}
+			if o.changes && o.name != "" {
+				o.own = o.readResources(cmd.Context(), s)
+			}
+			if err := cmd.Context().Err(); err != nil {
 				return err
 			}
 			if o.changes && o.name == "" {
 				name := cmp.Or(os.Getenv("KOPS_CLUSTER_NAME"), "NAME")
 				fmt.Fprintf(s.Err, "muster: this policy allows changes to every kOps cluster in the account; to restrict it to one, add %s\n", shell.Target{Name: name}.Flags())
 			}
-			text, err := iam.JSON(p)
+			text, err := iam.JSON(o.policy())
 			if err != nil {
 				return err
 			}
@@ -74,12 +81,19 @@ KOPS_STATE_STORE do not change the policy.
 	return cmd
 }
 
-// policy returns the IAM policy that muster itself needs: read-only, unless the flags ask for more.
-func (o operatorOptions) policy() (policy.Policy, error) {
-	p := policy.Policy{Version: policy.Version2012, Statements: []policy.Statement{allowStatement("SeeTheCluster", aws.Permissions(), "*")}}
+func (o operatorOptions) checkFlags() error {
 	if strings.ContainsAny(o.name, "*?$/ ") {
-		return p, console.Usagef("--name %q is not a valid cluster name", o.name)
+		return console.Usagef("--name %q is not a valid cluster name", o.name)
 	}
+	if o.state != "" && !strings.HasPrefix(o.state, "s3://") {
+		return console.Usagef("--state %q is not on AWS; leave it out, or write s3://BUCKET", o.state)
+	}
+	return nil
+}
+
+// policy returns the IAM policy that muster itself needs: read-only, unless the flags ask for more.
+func (o operatorOptions) policy() policy.Policy {
+	p := policy.Policy{Version: policy.Version2012, Statements: []policy.Statement{allowStatement("SeeTheCluster", aws.Permissions(), "*")}}
 	if o.changes {
 		p.Statements = append(p.Statements, o.changeStatements()...)
 	}
@@ -88,15 +102,12 @@ func (o operatorOptions) policy() (policy.Policy, error) {
 		p.Statements = append(p.Statements, allowStatement("ReserveAddresses", aws.ReservePermissions(), "*"),
 			allowStatement("PermitHolders", []string{"iam:DeleteRolePolicy", "iam:GetRole", "iam:PutRolePolicy"}, role))
 	}
-	bucket, ok := strings.CutPrefix(o.state, "s3://")
-	if !ok && o.state != "" {
-		return p, console.Usagef("--state %q is not on AWS; leave it out, or write s3://BUCKET", o.state)
-	}
-	if ok {
+	if bucket, ok := strings.CutPrefix(o.state, "s3://"); ok {
 		arn, path := "arn:"+o.partition+":s3:::", strings.TrimSuffix(bucket, "/")
 		p.Statements = append(p.Statements, o.stateStoreStatements(arn, path)...)
 	}
-	return p, nil
+	p.Statements = append(p.Statements, o.untaggedStatements()...)
+	return p
 }
 
 // allowStatement returns a statement whose actions are always a list: scripts iterate over them.
@@ -145,20 +156,10 @@ func (o operatorOptions) changeStatements() []policy.Statement {
 		allowStatement("ChangeWorkersRole", roles, role("nodes")),
 		allowStatement("ChangeControlPlaneRoles", roles, role("masters"), role("apiservers")),
 		tagged(allowStatement("ChangeTheCluster", own, "*"), "aws:ResourceTag"),
-		allowStatement("DeleteListeners", listeners, "arn:"+o.partition+":elasticloadbalancing:*:*:listener/net/"+o.balancerNamePattern()+"/*"),
+		allowStatement("DeleteListeners", listeners, o.listenerPatterns()...),
 		tagged(allowStatement("MakeOwn", create, "*"), "aws:RequestTag"),
 		tagged(allowStatement("TagAtBirth", []string{addTags}, "*"), "aws:RequestTag", policy.Condition{Operator: "StringEquals", Key: "elasticloadbalancing:CreateAction", Values: made}),
 	}
-}
-
-// balancerNamePattern returns a pattern for the names that kOps gives to the API's NLB. Each ends in a hash of six characters, which a
-// revision of the load balancer changes.
-func (o operatorOptions) balancerNamePattern() string {
-	if o.name == "" {
-		return "api-*"
-	}
-	name := kops.AWSName("api", o.name)
-	return name[:len(name)-6] + "*"
 }
 
 // roleNamePattern returns a pattern for a role that kOps made: names over 64 letters end in a hash of six instead.

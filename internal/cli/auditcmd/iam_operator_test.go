@@ -24,10 +24,7 @@ func TestAnOperatorChangesNothingButClusters(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			p, err := operatorOptions{name: tt.flag, partition: "aws", changes: true}.policy()
-			if err != nil {
-				t.Fatal(err)
-			}
+			p := operatorOptions{name: tt.flag, partition: "aws", changes: true}.policy()
 			for _, action := range aws.ChangePermissions() {
 				r := policy.Request{Action: action, Resource: "*"}
 				switch {
@@ -46,6 +43,52 @@ func TestAnOperatorChangesNothingButClusters(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestThePolicyForOneClusterHasItsOwnResourcesAndNoNeighbours(t *testing.T) {
+	const east, west = "analytics-production-east.k8s.local", "analytics-production-west.k8s.local"
+	const elb, ec2 = "arn:aws:elasticloadbalancing:us-east-1:123456789012:", "arn:aws:ec2:us-east-1:123456789012:"
+	own, err := resourcesInSpec([]byte(`kind: Cluster
+spec: {api: {loadBalancer: {securityGroupOverride: sg-1}}}
+---
+kind: InstanceGroup
+spec:
+  role: Node
+  securityGroupOverride: sg-2
+  externalLoadBalancers:
+  - targetGroupArn: "` + elb + `targetgroup/shop/1"
+  - loadBalancerName: legacy
+  - targetGroupArn: "*"
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	own.balancer = kops.Truncate(kops.AWSName("api", east) + "-1700000000")
+	printed := []policy.Policy{operatorOptions{name: east, partition: "aws", changes: true, own: own}.policy()}
+
+	for _, tt := range []struct {
+		action, resource string
+		want             policy.Decision
+	}{
+		{"elasticloadbalancing:DeleteListener", elb + "listener/net/" + kops.AWSName("api", east) + "/1/2", policy.Allowed},
+		{"elasticloadbalancing:DeleteListener", elb + "listener/net/" + own.balancer + "/1/2", policy.Allowed},
+		{"elasticloadbalancing:DeleteListener", elb + "listener/net/" + kops.AWSName("api", west) + "/1/2", policy.Denied},
+		{"elasticloadbalancing:DeregisterTargets", elb + "targetgroup/shop/1", policy.Allowed},
+		{"elasticloadbalancing:RegisterTargets", elb + "targetgroup/shop/1", policy.Allowed},
+		{"elasticloadbalancing:DeleteTargetGroup", elb + "targetgroup/shop/1", policy.Denied},
+		{"elasticloadbalancing:DeregisterTargets", elb + "targetgroup/bank/1", policy.Denied},
+		{"elasticloadbalancing:DeregisterInstancesFromLoadBalancer", elb + "loadbalancer/legacy", policy.Allowed},
+		{"elasticloadbalancing:RegisterInstancesWithLoadBalancer", elb + "loadbalancer/legacy", policy.Allowed},
+		{"elasticloadbalancing:DeleteLoadBalancer", elb + "loadbalancer/legacy", policy.Denied},
+		{"ec2:AuthorizeSecurityGroupIngress", ec2 + "security-group/sg-1", policy.Allowed},
+		{"ec2:RevokeSecurityGroupIngress", ec2 + "security-group/sg-2", policy.Allowed},
+		{"ec2:AuthorizeSecurityGroupIngress", ec2 + "security-group/sg-3", policy.Denied},
+	} {
+		request := policy.Request{Action: tt.action, Resource: tt.resource}
+		if got := policy.Evaluate(printed, request); got != tt.want {
+			t.Errorf("%s: %s, want %s", request, got, tt.want)
+		}
 	}
 }
 
@@ -71,10 +114,7 @@ func TestOnlyThePolicyForAMigrationReadsKeysAndSecrets(t *testing.T) {
 	}
 	for _, tt := range tests {
 		tt.options.state, tt.options.partition = "s3://kops-state/prod", "aws"
-		p, err := tt.options.policy()
-		if err != nil {
-			t.Fatal(err)
-		}
+		p := tt.options.policy()
 		request := policy.Request{Action: "s3:GetObject", Resource: "arn:aws:s3:::kops-state/prod/" + tt.object}
 		if got := policy.Evaluate([]policy.Policy{p}, request); got != tt.want {
 			t.Errorf("%+v: %s is %s; want %s", tt.options, tt.object, got, tt.want)

@@ -37,10 +37,7 @@ func TestAPolicyIsReadHoweverItWasSaved(t *testing.T) {
 }
 
 func TestTheOperatorMayWriteWhatAMigrationWrites(t *testing.T) {
-	p, err := operatorOptions{name: "a.k8s.local", state: "s3://state", partition: "aws", changes: true}.policy()
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := operatorOptions{name: "a.k8s.local", state: "s3://state", partition: "aws", changes: true}.policy()
 	own, other := store.Paths("a.k8s.local"), store.Paths("b.k8s.local")
 	for key, want := range map[string]bool{
 		own.Config(): true, own.Group("nodes"): true, own.Muster("lock"): true, store.Fleets + "/de4b.json": true,
@@ -56,10 +53,7 @@ func TestTheOperatorMayWriteWhatAMigrationWrites(t *testing.T) {
 func TestOnlyWhoMayReadTheClustersKeysMayReadASavedObject(t *testing.T) {
 	saved := "arn:aws:s3:::state/" + runstate.SavedKey("a.k8s.local", "0123456789ab", "c0ffee")
 	for _, changes := range []bool{false, true} {
-		p, err := operatorOptions{name: "a.k8s.local", state: "s3://state", partition: "aws", changes: changes}.policy()
-		if err != nil {
-			t.Fatal(err)
-		}
+		p := operatorOptions{name: "a.k8s.local", state: "s3://state", partition: "aws", changes: changes}.policy()
 
 		for _, action := range []string{"s3:GetObject", "s3:PutObject"} {
 			d := policy.Evaluate([]policy.Policy{p}, policy.Request{Action: action, Resource: saved})
@@ -71,10 +65,7 @@ func TestOnlyWhoMayReadTheClustersKeysMayReadASavedObject(t *testing.T) {
 }
 
 func TestTheOperatorMayAddTheTemporaryPolicyToEveryRoleOfItsNodes(t *testing.T) {
-	p, err := operatorOptions{name: "a.k8s.local", partition: "aws", changes: true}.policy()
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := operatorOptions{name: "a.k8s.local", partition: "aws", changes: true}.policy()
 	for role, want := range map[string]bool{"nodes.a": true, "masters.a": true, "apiservers.a": true, "bastions.a": false, "masters.b": false} {
 		d := policy.Evaluate([]policy.Policy{p}, policy.Request{Action: "iam:PutRolePolicy", Resource: "arn:aws:iam::1:role/" + role + ".k8s.local"})
 		if (d == policy.Allowed) != want {
@@ -84,10 +75,7 @@ func TestTheOperatorMayAddTheTemporaryPolicyToEveryRoleOfItsNodes(t *testing.T) 
 }
 
 func TestTheOperatorMayTagAndReserveForItsClusterAlone(t *testing.T) {
-	p, err := operatorOptions{name: "a.k8s.local", partition: "aws", changes: true, addresses: true}.policy()
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := operatorOptions{name: "a.k8s.local", partition: "aws", changes: true, addresses: true}.policy()
 	tag := func(has, gets, when string) policy.Request {
 		return policy.Request{Action: addTags, Resource: "arn:aws:elasticloadbalancing:us-east-1:1:targetgroup/x/1", Context: map[string][]string{
 			"aws:ResourceTag/KubernetesCluster": {has}, "aws:RequestTag/KubernetesCluster": {gets}, "elasticloadbalancing:CreateAction": {when},
