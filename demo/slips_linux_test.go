@@ -67,7 +67,7 @@ func TestNoSlipDuringAWaitOrARunIsAnAnswerOrAKey(t *testing.T) {
 				if turn.command != "" {
 					d.run(turn.command)
 				}
-				if line := d.Expect(turn.question + `|exit code|^Please answer`); !regexp.MustCompile(turn.question).MatchString(line) {
+				if line := d.Expect(turn.question + `|exit code|^Please answer|(?i:^paused)`); !regexp.MustCompile(turn.question).MatchString(line) {
 					t.Fatalf("got %q, want %q:\n%s", line, turn.question, d)
 				}
 				d.wantWaitsPassed()

@@ -81,7 +81,10 @@ func TestWhatAQuestionTakesAsItsAnswer(t *testing.T) {
 
 			ended := make(chan string, 1)
 			go func() {
-				answer, err := tt.form(t.Context(), console.Streams{In: tty, Err: tty})
+				ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+				defer cancel()
+
+				answer, err := tt.form(ctx, console.Streams{In: tty, Err: tty})
 				fmt.Fprintln(tty, "\nended")
 				ended <- fmt.Sprint(answer, " ", err)
 			}()
