@@ -1,6 +1,7 @@
 package console
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -156,7 +157,8 @@ func commandLength(words []string) int {
 	const few = 5
 	ends := func(word string) bool {
 		closesQuote := words[0][0] == '"' && strings.HasSuffix(word, `"`)
-		return closesQuote || strings.ContainsAny(word[len(word)-1:], ",;:.)`") && !strings.HasSuffix(word, "...")
+		isDirectory := path.Base(word) == "." || path.Base(word) == ".."
+		return closesQuote || strings.ContainsAny(word[len(word)-1:], ",;:.)`") && !strings.HasSuffix(word, "...") && !isDirectory
 	}
 	if last := slices.IndexFunc(words, ends); last >= 0 {
 		words = words[:last+1]

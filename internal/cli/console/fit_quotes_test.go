@@ -13,3 +13,11 @@ func TestACommandIsNeverFoldedBetweenQuotes(t *testing.T) {
 		}
 	}
 }
+
+func TestADotAsADirectoryDoesNotEndACommand(t *testing.T) {
+	got := fitToWidth("To start: muster migrate atlas.k8s.local --target-dir . --via terraform --run 10e950dae2e6", 60)
+
+	if want := "To start:\n  muster migrate atlas.k8s.local --target-dir . \\\n  --via terraform --run 10e950dae2e6"; got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
