@@ -204,7 +204,9 @@ func TestMigrateAsksWhereThereIsAChoice(t *testing.T) {
 	t.Run("None is only set", func(t *testing.T) {
 		s := newMigrateSetup(t, "gossip-1.35")
 		s.do(0, "edit", "cluster", "--set", "spec.topology.dns.type=None", "--yes")
-		s.wantOutput(s.do(0, "migrate"), "DNS mode gossip", "MU104", "gossip -> None")
+		ready := s.do(0, "migrate")
+		s.wantOutput(ready, "DNS mode gossip", "MU104", "gossip -> None")
+		s.wantOutput(s.paste(0, ready, "muster trial "), "is a small copy of")
 	})
 }
 

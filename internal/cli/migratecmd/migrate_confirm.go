@@ -25,15 +25,16 @@ func (m *migration) endDryRun(seen *observe.Cluster, file plan.File, deniedAcces
 		}
 	}
 
-	if canBeTriedOnACopy(seen.Spec, file.Problem.From) {
+	if canBeTriedOnACopy(seen) {
 		fmt.Fprintf(m.s.Out, "To try the migration on a small copy first: %s\n", m.Shell().Muster("trial").Add("> trial.yaml"))
 	}
 	fmt.Fprintf(m.s.Out, "%s. %s To start%s: %s\n", verdict, nothingChanged, with, m.startCommand(file))
 }
 
-// canBeTriedOnACopy reports whether muster trial copies a cluster, which is no copy itself. from is the DNS mode that its nodes have.
-func canBeTriedOnACopy(spec *cluster.Cluster, from cluster.DNSMode) bool {
-	hasBegunByHand := spec.UsesNoneDNS() && from != cluster.Gossip
+// canBeTriedOnACopy reports whether muster trial copies a cluster, which is no copy itself.
+func canBeTriedOnACopy(seen *observe.Cluster) bool {
+	spec := seen.Spec
+	hasBegunByHand := spec.UsesNoneDNS() && !seen.ConfiguresOnlyGossip()
 
 	return spec.Cloud == cluster.AWS && !hasBegunByHand && !trial.IsNameOfCopy(spec.Name)
 }

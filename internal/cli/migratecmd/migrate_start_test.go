@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/audit/describe"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
@@ -67,20 +68,20 @@ func TestAKubeconfigThatCannotDrainIsNotReady(t *testing.T) {
 
 func TestADryRunOffersOnlyATrialThatCanBeMade(t *testing.T) {
 	for _, tt := range []struct {
-		name string
-		spec cluster.Cluster
-		from cluster.DNSMode
-		want bool
+		name    string
+		spec    cluster.Cluster
+		gossips bool
+		want    bool
 	}{
-		{"gossip on AWS", cluster.Cluster{Cloud: cluster.AWS}, cluster.Gossip, true},
-		{"hybrid", cluster.Cluster{Cloud: cluster.AWS}, cluster.Hybrid, true},
-		{"None is only in the spec", cluster.Cluster{Cloud: cluster.AWS, DNSType: cluster.DNSNone}, cluster.Gossip, true},
-		{"None is partly applied", cluster.Cluster{Cloud: cluster.AWS, DNSType: cluster.DNSNone}, cluster.Hybrid, false},
-		{"a copy", cluster.Cluster{Cloud: cluster.AWS, Name: "trial-7d1aad0d.k8s.local"}, cluster.Gossip, false},
-		{"another cloud", cluster.Cluster{Cloud: cluster.GCE}, cluster.Gossip, false},
+		{"gossip on AWS", cluster.Cluster{Cloud: cluster.AWS}, true, true},
+		{"hybrid", cluster.Cluster{Cloud: cluster.AWS}, false, true},
+		{"None is only in the spec", cluster.Cluster{Cloud: cluster.AWS, DNSType: cluster.DNSNone}, true, true},
+		{"None is partly applied", cluster.Cluster{Cloud: cluster.AWS, DNSType: cluster.DNSNone}, false, false},
+		{"a copy", cluster.Cluster{Cloud: cluster.AWS, Name: "trial-7d1aad0d.k8s.local"}, true, false},
+		{"another cloud", cluster.Cluster{Cloud: cluster.GCE}, true, false},
 	} {
 		m, said := parsedMigration(t, "--dry-run")
-		m.endDryRun(&observe.Cluster{Spec: &tt.spec}, plan.File{Plan: plan.Plan{Problem: plan.Problem{From: tt.from}}}, nil, nil)
+		m.endDryRun(&observe.Cluster{Spec: &tt.spec, Configs: map[string]describe.NodeConfig{"nodes": {Gossip: tt.gossips}}}, plan.File{}, nil, nil)
 
 		if got := strings.Contains(said.String(), "muster trial lyra.k8s.local > trial.yaml"); got != tt.want || !strings.HasSuffix(said.String(), " --yes\n") {
 			t.Errorf("%s: without a terminal, the dry run ends with %q", tt.name, said)

@@ -108,12 +108,7 @@ func nodesGossip(ctx context.Context, st store.Store, stored *store.Cluster) (bo
 		return false, err
 	}
 
-	for _, config := range seen.Configs {
-		if !config.Gossip {
-			return false, nil
-		}
-	}
-	return len(seen.Configs) > 0, nil
+	return seen.ConfiguresOnlyGossip(), nil
 }
 
 // checkNameIsFree refuses a copy whose folder in the state store has any object, since kOps would adopt or delete it.
