@@ -44,8 +44,8 @@ type Previews struct {
 	StuckAddons []StuckAddon
 	// NotChecked says what the previews could not show, one line each.
 	NotChecked []string
-	// Denied says what could not be read for lack of a permission; usually empty.
-	Denied string
+	// UnreadAddons says which add-ons could not be checked for lack of a permission; usually empty.
+	UnreadAddons string
 }
 
 // A FullRole is an IAM role whose inline policies would have too many characters together.
@@ -121,9 +121,6 @@ func checkPreviews(in Input, r *Report) {
 	}
 	for _, what := range p.NotChecked {
 		r.addNotChecked("%s", what)
-	}
-	if p.Denied != "" {
-		r.NotChecked, r.Denied = append(r.NotChecked, p.Denied), append(r.Denied, p.Denied)
 	}
 }
 

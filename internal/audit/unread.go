@@ -48,8 +48,14 @@ func reportDeniedReads(in Input, r *Report) {
 	}
 }
 
-// SkippedChecks returns a line for each check of [Inspection.Skipped].
-func (in Input) SkippedChecks() []string { return describeFailedReads(in.Inspection.Skipped) }
+// SkippedChecks returns a line for each check of [Inspection.Skipped], and one for the add-ons that could not be read.
+func (in Input) SkippedChecks() []string {
+	lines := describeFailedReads(in.Inspection.Skipped)
+	if unread := in.Inspection.Previews.UnreadAddons; unread != "" {
+		lines = append(lines, unread)
+	}
+	return lines
+}
 
 func reportSkippedChecks(in Input, r *Report) {
 	for _, line := range in.SkippedChecks() {

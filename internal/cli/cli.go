@@ -125,7 +125,7 @@ func Run(ctx context.Context, s console.Streams, args []string) int {
 // documentCommands print a manifest, a diff, a policy or a script, regardless of -o.
 var documentCommands = []string{
 	"create", "edit", "replace", "export", "install", "uninstall", "patch", "trial",
-	"terraform targets", "iam render", "iam operator-policy", "probe", "completion", cobra.ShellCompRequestCmd,
+	"terraform targets", "iam render", "iam operator-policy", "iam operator-roles", "probe", "completion", cobra.ShellCompRequestCmd,
 }
 
 // printsProse reports whether a command's output is human-readable text, which may be folded and sanitized. Other output is data,

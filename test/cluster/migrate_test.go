@@ -76,8 +76,8 @@ func TestMigrateInAPipeline(t *testing.T) {
 	readOnly := func(args ...string) func() *command {
 		return func() *command { return s.muster([]string{"KUBECONFIG=" + s.kube.ReadOnly}, args...) }
 	}
-	s.wantExit(0, readOnly("migrate", "--dry-run"), "Not ready: the kubeconfig's user may not evict pods or patch nodes.")
-	s.wantExit(2, readOnly("migrate", "--yes"), "may not evict pods or patch nodes")
+	s.wantExit(0, readOnly("migrate", "--dry-run"), "Not ready: the kubeconfig's user lacks permissions", "create on pods/eviction")
+	s.wantExit(2, readOnly("migrate", "--yes"), "to drain nodes: patch on nodes; create on pods/eviction")
 	s.do(0, "audit", "cluster", "--fail-on", "blocker")
 	ready := s.do(0, "migrate")
 	if steps := s.paste(0, ready, "muster migrate .* --dry-run"); !strings.Contains(steps, "--instance-group-roles=node") {

@@ -13,11 +13,11 @@ import (
 	"github.com/muster-dev/muster/internal/trial"
 )
 
-// endDryRun prints the last lines of a dry run without blockers. Its credentials may lack what a drain needs, or what the audit reads.
-func (m *migration) endDryRun(seen *observe.Cluster, file plan.File, deniedAccess, deniedReads []string) {
+// endDryRun prints the last lines of a dry run without blockers. Its credentials may lack what the run needs, or what the audit reads.
+func (m *migration) endDryRun(seen *observe.Cluster, file plan.File, deniedAccess string, deniedReads []string) {
 	verdict, with := "Ready", ""
-	if len(deniedAccess) > 0 {
-		verdict, with = "Not ready: "+describeDenied(deniedAccess), " with an admin's credentials"
+	if deniedAccess != "" {
+		verdict, with = "Not ready: "+lacksPermissions, " with credentials that have them"
 	} else if len(deniedReads) > 0 {
 		verdict, with = "No blockers found, but some checks could not run", " with credentials that allow them"
 		for _, what := range deniedReads {

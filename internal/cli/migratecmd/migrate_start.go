@@ -187,7 +187,7 @@ func (m *migration) refuse(v verdict.Verdict) error {
 	case v.Report.Run != nil: // since this command began
 		return console.Refusef("%s; see: %s", v.Report.Run, m.commands().Status())
 	default:
-		return console.Usagef("could not read %s", strings.Join(v.Unread, "; "))
+		return console.Usagef("could not read %s%s", strings.Join(v.Unread, "; "), m.describeMissingAccess(m.cmd.Context(), v))
 	}
 	for _, what := range v.Unread {
 		console.PrintAdvice(m.s.Out, m.s.Width(), "unknown", what)

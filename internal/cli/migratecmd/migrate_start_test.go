@@ -55,13 +55,13 @@ func TestTheCommandAfterABlockerHasTheReleaseThatItsFixAsksFor(t *testing.T) {
 }
 
 func TestAKubeconfigThatCannotDrainIsNotReady(t *testing.T) {
-	denied, seen := []string{"evict pods", "patch nodes"}, &observe.Cluster{Spec: new(cluster.Cluster)}
+	denied, seen := "to drain nodes: patch on nodes", &observe.Cluster{Spec: new(cluster.Cluster)}
 	m, said := parsedMigration(t, "--dry-run", "--kops=./new", "--kops-before=./old")
-	if m.endDryRun(seen, plan.File{}, denied, nil); !strings.HasPrefix(said.String(), "Not ready: the kubeconfig's user may not evict pods or patch nodes.") {
+	if m.endDryRun(seen, plan.File{}, denied, nil); !strings.HasPrefix(said.String(), "Not ready: the kubeconfig's user lacks permissions") {
 		t.Errorf("the dry run ends with %q", said)
 	}
 	said.Reset()
-	if m.endDryRun(seen, plan.File{}, nil, nil); !strings.HasPrefix(said.String(), "Ready.") || !strings.Contains(said.String(), "--kops ./new --kops-before ./old") {
+	if m.endDryRun(seen, plan.File{}, "", nil); !strings.HasPrefix(said.String(), "Ready.") || !strings.Contains(said.String(), "--kops ./new --kops-before ./old") {
 		t.Errorf("with an admin's kubeconfig, the dry run ends with %q", said)
 	}
 }
@@ -81,7 +81,7 @@ func TestADryRunOffersOnlyATrialThatCanBeMade(t *testing.T) {
 		{"another cloud", cluster.Cluster{Cloud: cluster.GCE}, true, false},
 	} {
 		m, said := parsedMigration(t, "--dry-run")
-		m.endDryRun(&observe.Cluster{Spec: &tt.spec, Configs: map[string]describe.NodeConfig{"nodes": {Gossip: tt.gossips}}}, plan.File{}, nil, nil)
+		m.endDryRun(&observe.Cluster{Spec: &tt.spec, Configs: map[string]describe.NodeConfig{"nodes": {Gossip: tt.gossips}}}, plan.File{}, "", nil)
 
 		if got := strings.Contains(said.String(), "muster trial lyra.k8s.local > trial.yaml"); got != tt.want || !strings.HasSuffix(said.String(), " --yes\n") {
 			t.Errorf("%s: without a terminal, the dry run ends with %q", tt.name, said)

@@ -74,11 +74,14 @@ type dryRunJSON struct {
 	// Ready means that nothing is known to keep --yes from starting; Verdict says why in words.
 	Ready   bool   `json:"ready"`
 	Verdict string `json:"verdict,omitempty"`
+	// Refusals is empty if --yes can start with the same credentials. Ready does not depend on their permissions.
+	Refusals []refusal `json:"refusals"`
 }
 
 func (d dryRun) toJSON() dryRunJSON {
 	h := d.Headline(d.cfg.Plan)
 	out := dryRunJSON{Preview: d.Preview.Preview, Upgrade: d.Upgrade, KopsPreview: d.Kops, Minutes: h.Minutes, Replaces: h.Replaced.Total}
+	out.Refusals = d.refusals()
 	if d.Over == "" && d.Refused == "" {
 		out.Verdict, out.Ready = d.verdict()
 	}
@@ -162,6 +165,9 @@ func (d dryRun) printReadiness(w io.Writer) {
 	}
 	for _, what := range d.Missing {
 		fmt.Fprintf(w, "missing   %s\n", what)
+	}
+	if d.Denied != "" {
+		fmt.Fprintf(w, "denied    %s\n", d.Denied)
 	}
 	if r := d.Control.Abort; r != nil {
 		fmt.Fprintf(w, "abort     requested %s; withdraw it with: %s\n", r, d.cfg.Shell.Muster("reconcile resume"))

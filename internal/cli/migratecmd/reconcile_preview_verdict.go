@@ -11,7 +11,10 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
-const nothingChanged = "Nothing was changed."
+const (
+	nothingChanged   = "Nothing was changed."
+	lacksPermissions = "the kubeconfig's user lacks permissions (see above)"
+)
 
 // verdict returns the last line of a dry run, and whether the run can start.
 func (d dryRun) verdict() (line string, ready bool) {
@@ -23,8 +26,8 @@ func (d dryRun) verdict() (line string, ready bool) {
 	if d.shadow {
 		line = fmt.Sprintf("Ready: no check failed (%d pass, %d not yet). %s", tally.passed, tally.notYet, line)
 	}
-	if len(d.Denied) > 0 { // a pipeline may check a migration with read-only credentials, so it stays ready
-		line = "The run needs an admin's credentials: " + describeDenied(d.Denied) + ". " + line
+	if d.Denied != "" { // a pipeline may check a migration with read-only credentials, so it stays ready
+		line = "The run needs other credentials: " + lacksPermissions + ". " + line
 	}
 	if len(d.Failing) > 0 {
 		line = "The cluster does not pass validation (see above). " + line
@@ -66,17 +69,13 @@ func (d dryRun) problems(t checkTally) (all []string) {
 		}
 	}
 	add(len(d.Missing) > 0, console.Count(len(d.Missing), "requirement is", "requirements are")+" missing")
-	add(len(d.Denied) > 0 && d.Direction == journal.Back, describeDenied(d.Denied))
+	add(d.Denied != "" && d.Direction == journal.Back, lacksPermissions)
 	add(t.failed > 0, humanize.Count(t.failed, "check")+" failed")
 	add(t.unknown > 0, humanize.Count(t.unknown, "check")+" could not be evaluated")
 	add(len(d.Changed) > 0, "something else has changed the cluster")
 	add(len(d.Steps) > 0 && d.Steps[0].Unknown != "", "the next step cannot be previewed")
 	add(d.Control.Paused != nil && d.Control.Abort == nil, "the run is paused")
 	return all
-}
-
-func describeDenied(access []string) string {
-	return "the kubeconfig's user may not " + strings.Join(access, " or ")
 }
 
 // nextCommand says what to type to do what the dry run shows.

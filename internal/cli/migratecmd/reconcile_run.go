@@ -73,7 +73,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 		findings.WarnOfOtherSubjects(s.Err, o.accepted, blocked.Verdict.Report.Findings)
 	}
 	if err != nil {
-		return err
+		return o.reportFailedCheck(s, request, err)
 	}
 	defer r.Close()
 	if request.DryRun {

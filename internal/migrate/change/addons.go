@@ -5,6 +5,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/kops"
@@ -35,6 +36,7 @@ func (r *Reviewer) readAddons(ctx context.Context) error {
 		if r.SkipAddons == nil || !r.SkipAddons(ctx, err) {
 			return &AddonError{err}
 		}
+		r.skipped = err
 	}
 
 	r.addons, r.tester = addons, liveaddons.NewTester(r.API)
@@ -113,8 +115,11 @@ func (r *planReview) addStuckAddons(migration Answer) {
 		r.Found.StuckAddons = append(r.Found.StuckAddons, found)
 	}
 
-	if r.reviewer.tester != nil && r.reviewer.tester.WasDenied() {
-		const line = "whether the API server accepts the next manifests of the add-ons: the kubeconfig's user may not patch their objects, even in a dry run"
-		r.Found.NotChecked = append(r.Found.NotChecked, line)
+	if r.reviewer.tester == nil {
+		return
+	}
+	if kinds := r.reviewer.tester.DeniedKinds(); len(kinds) > 0 {
+		const line = "whether the API server accepts the next manifests of the add-ons: even in a dry run, the kubeconfig's user may not write the kinds "
+		r.Found.NotChecked = append(r.Found.NotChecked, line+strings.Join(kinds, ", "))
 	}
 }

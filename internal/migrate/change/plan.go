@@ -11,7 +11,6 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
@@ -120,13 +119,7 @@ func newPlanReview(m Migration) *planReview {
 	r.Input.Now, r.Input.Inspection.Previews = time.Now(), audit.Previews{}
 
 	r.reviewer = &Reviewer{Seen: m.Seen, API: m.API, NewCredentials: m.NewCredentials}
-	r.reviewer.SkipAddons = func(_ context.Context, cause error) bool {
-		if !liveaddons.IsDenied(cause) {
-			return false
-		}
-		r.Found.Denied = editsOfAddons + ": " + humanize.Line(cause.Error()) + "; allow the kubeconfig's user to get and list the objects of kOps's add-ons"
-		return true
-	}
+	r.reviewer.SkipAddons = r.skipUnreadAddons
 	r.configureReviewer()
 	return r
 }
@@ -249,7 +242,7 @@ func (r *planReview) recordOf(a answers) *shown.Record {
 		Needed:  r.needed(a),
 		Pending: lists.Map(a.baseline.Changes, drift.Change.Checksum),
 	}
-	record.Addons = r.API != nil && r.Found.Denied == ""
+	record.Addons, record.AddonReads = r.API != nil && r.Found.UnreadAddons == "", r.reviewer.AddonReads()
 	record.Add(a.migration.Changes, a.migration.Undigested)
 	record.Add(a.baseline.Changes, a.baseline.Undigested)
 	return record

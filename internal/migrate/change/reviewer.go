@@ -46,6 +46,7 @@ type Reviewer struct {
 	MayLackDigest func(image string) bool
 
 	addons         []addondiff.Addon
+	skipped        error              // why not all of them could be read
 	tester         *liveaddons.Tester // nil until the add-ons are read
 	credentials    []kops.CredentialChange
 	hasCredentials bool

@@ -2,41 +2,88 @@ package runner
 
 import (
 	"context"
-	"strings"
-	"time"
+	"fmt"
+	"slices"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/executor/dnscontroller"
+	"github.com/muster-dev/muster/internal/migrate/observe/access"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// accessTimeout bounds the requests of [Runner.deniedAccess].
-const accessTimeout = 30 * time.Second
-
-// drainAccess is what the credentials have to allow so that a node can be drained.
-var drainAccess = []struct {
-	kube.Access
-	description string
-}{
-	{kube.Access{Verb: "create", Resource: "pods", Subresource: "eviction"}, "evict pods"},
-	{kube.Access{Verb: "patch", Resource: "nodes"}, "patch nodes"},
+// AccessJob returns what the Kubernetes permissions are for in a migration of a cluster.
+func AccessJob(spec *cluster.Cluster, p plan.Problem) access.Job {
+	return access.Job{
+		Changes: true, Cloud: spec.Cloud, FloatingIPs: p.ManagesFloatingIPs(), LeavesDNSController: !p.CanKeepDNSController(),
+		Karpenter: slices.ContainsFunc(spec.Groups, func(g cluster.Group) bool { return g.Karpenter }),
+	}
 }
 
-// checkDrainAccess refuses a run that could drain no node. A dry run needs only read-only credentials, so it lists what they are denied.
-func (r *Runner) checkDrainAccess(ctx context.Context) (err error) {
+// checkAccess names all Kubernetes permissions that the kubeconfig's user lacks, and refuses a run that cannot do without one of them.
+func (r *Runner) checkAccess(ctx context.Context) error {
 	if !r.apiWorks || !r.request.mayReplaceNodes() {
 		return nil
 	}
 
-	r.denied, err = r.deniedAccess(ctx)
+	api, err := kube.Open(r.api)
 	if err != nil {
-		r.warnf("it was not checked whether the kubeconfig's user may drain nodes: %s", humanize.FirstLine(err))
+		return err
 	}
-	if len(r.denied) == 0 || r.request.DryRun {
+	defer api.Close()
+
+	job := AccessJob(r.stored.Spec, r.config.Plan.Problem)
+	job.LeavesDNSController = !dnscontroller.IsKeptBy(plan.IDs(r.config.Plan.Steps))
+	missing, err := access.Review(ctx, api, job)
+	if err != nil {
+		r.warnf("it was not checked whether the kubeconfig's user has all permissions: %s", humanize.FirstLine(err))
+	}
+
+	// A run that has begun must be able to end, and a step that lacks a permission stops.
+	refusesAt, isStart := access.ToReplaceNodes, r.traitsOfRun()[Start]
+	if isStart {
+		refusesAt = access.ToStart
+	}
+
+	switch {
+	case missing.Lacks(refusesAt):
+		return r.deny(fmt.Errorf("the kubeconfig's user lacks permissions that the %s needs:%s\n  To get an admin's credentials instead, %s",
+			r.config.Direction.Label(), missing, r.export(ctx).Advice()))
+	case missing.Lacks(access.ToStart):
+		r.warnf("a step may stop, because the kubeconfig's user lacks permissions:%s", missing.Only(access.ToStart))
+	case missing.Lacks(access.Optional) && isStart:
+		r.reporter.Say("The kubeconfig's user lacks optional permissions, and Muster does without them:" + missing.String())
+		r.lacksOptional = missing
+	}
+
+	if isStart && !job.LeavesDNSController {
+		return r.tryKeepingDNSController(ctx, api)
+	}
+	return nil
+}
+
+// tryKeepingDNSController finds what no access review shows: a rule that was added to dns-controller's role, and an admission policy.
+func (r *Runner) tryKeepingDNSController(ctx context.Context, api *kube.Client) error {
+	refusal, err := dnscontroller.TryKeep(ctx, api)
+	if err != nil {
+		r.warnf("it was not checked whether the API server lets Muster keep dns-controller: %s", humanize.FirstLine(err))
+	}
+	if refusal == "" {
 		return nil
 	}
 
-	return inputErrorf("the kubeconfig's user may not %s, so no node could be drained; nothing was changed. To get an admin's credentials, %s",
-		strings.Join(r.denied, " or "), r.export(ctx).Advice())
+	return r.deny(fmt.Errorf("the API server refuses the labels with which Muster keeps dns-controller, in a dry run:%s\n  Allow that, or to get an admin's credentials, %s",
+		refusal, r.export(ctx).Advice()))
+}
+
+// deny returns the error of a run that another user could start. A dry run needs only read-only credentials, so it lists that instead.
+func (r *Runner) deny(why error) error {
+	if !r.request.DryRun {
+		return inputErrorf("nothing was changed, because %w", why)
+	}
+	r.denied = why.Error()
+	return nil
 }
 
 // mayReplaceNodes reports whether a step is left that replaces nodes, or whose rollback does.
@@ -47,28 +94,4 @@ func (q Request) mayReplaceNodes() bool {
 		}
 	}
 	return false
-}
-
-// deniedAccess returns what a drain needs and the kubeconfig does not allow. The error says why the API server could not tell.
-func (r *Runner) deniedAccess(ctx context.Context) (denied []string, _ error) {
-	api, err := kube.Open(r.api)
-	if err != nil {
-		return nil, err
-	}
-	defer api.Close()
-
-	ctx, cancel := context.WithTimeout(ctx, accessTimeout)
-	defer cancel()
-
-	for _, a := range drainAccess {
-		allowed, err := api.IsAllowed(ctx, a.Access)
-		if err != nil {
-			return denied, err
-		}
-		if !allowed {
-			denied = append(denied, a.description)
-		}
-	}
-
-	return denied, nil
 }

@@ -116,6 +116,7 @@ func (r *Runner) goOnWithoutAPI(api preflight.API) error {
 			r.reporter.Say("The rollback restores the control plane's launch templates, replaces instances that never worked, and waits for the API.")
 		}
 	default:
+		r.unknown = append(r.unknown, api.Err.Error())
 		return r.lacks(api.Err)
 	}
 

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/observe/access"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/shell"
@@ -59,7 +60,7 @@ func (r *Runner) checkUpgrade(ctx context.Context) error {
 	case err != nil && !r.request.ListsRefusal:
 		return err
 	case err != nil:
-		r.missing = append(r.missing, err.Error())
+		r.missing, r.unknown = append(r.missing, err.Error()), append(r.unknown, err.Error())
 	}
 
 	const cannotStart = "the migration cannot start, and nothing was changed: "
@@ -112,6 +113,9 @@ func (r *Runner) setUpgrade() {
 	r.upgrade.Blockers = append(r.upgrade.Blockers, audit.UnverifiableJoins(r.verdict.Input)...)
 	if err := r.probePods.unknown; err != nil {
 		r.upgrade.NotChecked = append(r.upgrade.NotChecked, "whether the API server admits Muster's probe pods: "+humanize.FirstLine(err))
+	}
+	for _, use := range r.lacksOptional.Uses {
+		r.upgrade.NotChecked = append(r.upgrade.NotChecked, "the kubeconfig's user lacks optional permissions to "+use.Purpose+": "+access.Describe(use.Denied))
 	}
 }
 

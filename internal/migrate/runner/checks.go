@@ -2,8 +2,11 @@ package runner
 
 import (
 	"context"
+	"errors"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
@@ -59,7 +62,7 @@ var Checks = []Check{
 	{"the lifecycle overrides fit the spec", (*Runner).checkSpec, nil},
 	{"the cloud account has the cluster", (*Runner).verifyCloud, nil},
 	{"the kubeconfig leads to the cluster", (*Runner).verifyAPI, nil},
-	{"the kubeconfig's user may drain nodes", (*Runner).checkDrainAccess, map[Way]string{
+	{"the kubeconfig's user has the permissions", (*Runner).checkAccess, map[Way]string{
 		Abort: onlyCleansUp, OnlyReports: changesNothing, PrintedCommands: "the operator drains the nodes, perhaps as another user",
 		Recovery: "the API server cannot be asked, and the run is what brings it back",
 	}},
@@ -113,6 +116,19 @@ func (c Check) appliesTo(ways map[Way]bool) bool {
 	return true
 }
 
+// A CheckError is the error of one of [Checks].
+type CheckError struct{ Err error }
+
+func (e *CheckError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e *CheckError) Unwrap() error { return e.Err }
+
+// IsFinding reports whether a check has failed because it has found something, and not because it could not be made.
+func IsFinding(err error) bool {
+	return errors.As(err, new(*InputError)) || errors.As(err, new(*reconcile.RefusedError)) || errors.As(err, new(*store.Error))
+}
+
 // check makes the checks that apply, until one fails.
 func (r *Runner) check(ctx context.Context) error {
 	checks := Checks
@@ -124,8 +140,13 @@ func (r *Runner) check(ctx context.Context) error {
 		if !c.appliesTo(r.traitsOfRun()) {
 			continue
 		}
+
 		r.reporter.Busy("Checking that " + c.Name)
-		if err := c.run(r, ctx); err != nil {
+		err := c.run(r, ctx)
+		if err != nil && ctx.Err() == nil {
+			return &CheckError{err}
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -147,8 +168,6 @@ func (r *Runner) refuse(why error) error {
 	if !r.request.ListsRefusal {
 		return why
 	}
-	if r.refused == "" {
-		r.refused = why.Error()
-	}
+	r.refusals = append(r.refusals, why.Error())
 	return nil
 }

@@ -20,8 +20,12 @@ type Preview struct {
 	Upgrade audit.Upgrade
 	// Kops is nil unless kOps has accepted the spec in this process.
 	Kops *preview.Summary
-	// Denied is what the run needs and the kubeconfig does not allow, such as "evict pods".
-	Denied []string
+	// Denied says, in several lines, what the run needs and the kubeconfig does not allow; usually empty.
+	Denied string
+	// Refusals are all reasons for which the run would be refused. Refused is the first.
+	Refusals []string
+	// Unknown are the lines of Missing that say why the cluster could not be checked.
+	Unknown []string
 }
 
 // Preview returns what the run would do now, and changes nothing. With shadow it also evaluates each check once.
@@ -34,14 +38,16 @@ func (r *Runner) Preview(ctx context.Context, shadow bool) (Preview, error) {
 		return Preview{}, err
 	}
 
-	p := Preview{Preview: steps, Upgrade: r.upgrade, Denied: r.denied}
+	p := Preview{Preview: steps, Upgrade: r.upgrade, Denied: r.denied, Refusals: r.refusals, Unknown: r.unknown}
 	if r.verdict != nil {
 		p.Kops = r.verdict.Forecast.Summary
 	}
 
 	p.Missing = append(p.Missing, r.missing...)
-	if p.Refused == "" {
-		p.Refused = r.refused
+	if p.Refused != "" {
+		p.Refusals = append([]string{p.Refused}, r.refusals...)
+	} else if len(r.refusals) > 0 {
+		p.Refused = r.refusals[0]
 	}
 
 	return p, nil

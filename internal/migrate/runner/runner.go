@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/access"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
@@ -48,14 +49,15 @@ type Runner struct {
 	env           *step.Env // for the checks
 
 	// These are for the preview of a dry run.
-	missing, denied []string
-	refused         string
+	missing, unknown, refusals []string
+	denied                     string
 
 	// These are zero unless the migration is about to begin.
-	verdict   *verdict.Verdict
-	agreement Agreement
-	upgrade   audit.Upgrade
-	probePods admission
+	verdict       *verdict.Verdict
+	agreement     Agreement
+	upgrade       audit.Upgrade
+	probePods     admission
+	lacksOptional access.Missing
 
 	// lapse is the last lack of AWS credentials that has made a call of [Runner.Run] fail, or nil.
 	lapse *awslogin.Error

@@ -88,6 +88,9 @@ func (s *Server) serveObject(r *http.Request) (any, *metav1.Status) {
 		if failure != nil {
 			return nil, failure
 		}
+		if r.URL.Query().Has("dryRun") {
+			return *patched, nil
+		}
 		if !reflect.DeepEqual((*patched)["spec"], object["spec"]) {
 			s.restarts[name]++
 		}

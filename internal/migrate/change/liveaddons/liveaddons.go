@@ -37,14 +37,8 @@ type API interface {
 	Try(ctx context.Context, d kube.DryRun, limit int64, answer any) error
 }
 
-// IsDenied reports whether [Read] has failed because the kubeconfig's user lacks a permission.
-func IsDenied(err error) bool {
-	refusal, ok := errors.AsType[*kube.StatusError](err)
-	return ok && refusal.Denied()
-}
-
 // Read returns the add-ons of a cluster's channel; none if kOps has never applied one. If the user may read only some of their objects, it
-// returns the add-ons with those, and an error for which [IsDenied] holds.
+// returns the add-ons with those, and a [*PartialError].
 func Read(ctx context.Context, api API, st store.Store, cluster string) (all []addondiff.Addon, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -81,7 +75,7 @@ func Read(ctx context.Context, api API, st store.Store, cluster string) (all []a
 		a.Overdue = time.Since(channel.Modified) > timeToApply
 		all = append(all, a)
 	}
-	return all, r.denial()
+	return all, r.denial(all)
 }
 
 // Get returns the live object that has the kind and the name of another; nil if there is none.
@@ -99,7 +93,7 @@ type reader struct {
 
 	recorded map[string]string  // the hash of the manifest that kOps has last applied, by add-on
 	labelled []addondiff.Object // the objects that kOps may prune
-	denied   []error
+	partial  PartialError
 }
 
 // readRecords sets r.recorded.
@@ -124,26 +118,38 @@ func (r *reader) readRecords(ctx context.Context, entries []addons.Addon) error 
 
 // listLabelled sets r.labelled.
 func (r *reader) listLabelled(ctx context.Context) error {
-	selector := url.Values{"labelSelector": {addons.NameLabel + "," + addons.ManagedByLabel + "=kops"}}
 	for _, apiVersion := range slices.Sorted(maps.Keys(addons.PrunedKinds)) {
 		for _, kind := range addons.PrunedKinds[apiVersion] {
-			var list struct{ Items []addondiff.Object }
-			collection, err := r.collection(ctx, apiVersion, kind, "")
-			if collection != "" {
-				err = r.get(ctx, collection, selector, &list)
+			err := r.list(ctx, apiVersion, kind, "")
+			if IsDenied(err) { // most add-ons are in kube-system, where a role may allow more
+				r.addDenial(kind, err)
+				err = r.list(ctx, apiVersion, kind, "kube-system")
 			}
-			if IsDenied(err) {
-				r.denied = append(r.denied, err)
-			} else if err != nil {
+			if err != nil && !IsDenied(err) {
 				return err
 			}
-
-			for _, o := range list.Items {
-				o["apiVersion"], o["kind"] = apiVersion, kind
-			}
-			r.labelled = append(r.labelled, list.Items...)
 		}
 	}
+	return nil
+}
+
+// list adds the labelled objects of a kind in a namespace, or in all, to r.labelled.
+func (r *reader) list(ctx context.Context, apiVersion, kind, namespace string) error {
+	collection, err := r.collection(ctx, apiVersion, kind, namespace)
+	if collection == "" {
+		return err
+	}
+
+	var list struct{ Items []addondiff.Object }
+	selector := url.Values{"labelSelector": {addons.NameLabel + "," + addons.ManagedByLabel + "=kops"}}
+	if err := r.get(ctx, collection, selector, &list); err != nil {
+		return err
+	}
+
+	for _, o := range list.Items {
+		o["apiVersion"], o["kind"] = apiVersion, kind
+	}
+	r.labelled = append(r.labelled, list.Items...)
 	return nil
 }
 
@@ -185,7 +191,7 @@ func (r *reader) readOthers(ctx context.Context, a addondiff.Addon) error {
 		case IsDenied(err):
 			a.Unread[id] = true
 			if !a.New { // which has no edits to lose
-				r.denied = append(r.denied, err)
+				r.addDenial(id.Kind, err)
 			}
 		case err != nil:
 			return err
@@ -197,21 +203,12 @@ func (r *reader) readOthers(ctx context.Context, a addondiff.Addon) error {
 	return nil
 }
 
-// denial returns one error for all reads that were denied; nil if none was.
-func (r *reader) denial() error {
-	switch len(r.denied) {
-	case 0:
-		return nil
-	case 1:
-		return r.denied[0]
-	}
-	return fmt.Errorf("%w (the first of %d denied reads)", r.denied[0], len(r.denied))
-}
-
 // A client finds and reads objects of any kind.
 type client struct {
 	api       API
 	resources map[string][]resource // by apiVersion
+	// allowed and denied are the paths of its reads.
+	allowed, denied []string
 }
 
 // resource is an entry of the API server's discovery.
@@ -268,7 +265,12 @@ func (c *client) get(ctx context.Context, path string, query url.Values, answer 
 	err := c.api.Get(ctx, path, query, maxResponse, answer)
 	status, ok := errors.AsType[*kube.StatusError](err)
 	if err == nil || ok && status.NotFound() {
+		c.allowed = append(c.allowed, path)
 		return nil
+	}
+
+	if IsDenied(err) {
+		c.denied = append(c.denied, path)
 	}
 	return fmt.Errorf("get %s: %w", path, err)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
@@ -113,8 +112,8 @@ func TestOnlyAnAnswerAboutTheObjectIsARefusal(t *testing.T) {
 		if (got.Refusal != nil) != c.isRefusal || c.isRefusal && got.Refusal.ByPolicy != c.byPolicy || !c.isRefusal && got.Object == nil {
 			t.Errorf("%s: got %+v", c.message, got)
 		}
-		if tester.WasDenied() != strings.Contains(c.message, "cannot patch") {
-			t.Errorf("%s: WasDenied is %t", c.message, tester.WasDenied())
+		if kinds := tester.DeniedKinds(); (len(kinds) > 0) != (c.code == http.StatusForbidden) {
+			t.Errorf("%s: the denied kinds are %q", c.message, kinds)
 		}
 
 		tester.Outcome(t.Context(), all[0], all[0].Objects[0])

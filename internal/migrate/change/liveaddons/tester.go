@@ -29,18 +29,19 @@ const (
 type Tester struct {
 	*client
 	outcomes map[[sha256.Size]byte]addondiff.Outcome
-	// denied has the collections in which the user may not make a dry run.
-	denied   map[string]bool
-	timeLost time.Duration
+	// unpatchable has the collections in which the user may not make a dry run, and untried the kinds of the objects for which it may not.
+	unpatchable map[string]bool
+	untried     []string
+	timeLost    time.Duration
 }
 
 // NewTester returns a tester that has asked nothing yet.
 func NewTester(api API) *Tester {
-	return &Tester{client: newClient(api), outcomes: map[[sha256.Size]byte]addondiff.Outcome{}, denied: map[string]bool{}}
+	return &Tester{client: newClient(api), outcomes: map[[sha256.Size]byte]addondiff.Outcome{}, unpatchable: map[string]bool{}}
 }
 
-// WasDenied reports whether the user lacks the permission for some of the dry runs.
-func (t *Tester) WasDenied() bool { return len(t.denied) > 0 }
+// DeniedKinds returns, sorted, the kinds of the objects for whose dry run the user lacks a permission.
+func (t *Tester) DeniedKinds() []string { return sorted(t.untried) }
 
 // Outcome returns what kOps would make of an add-on's object with that of the next manifest.
 func (t *Tester) Outcome(ctx context.Context, a addondiff.Addon, next addondiff.Object) addondiff.Outcome {
@@ -149,7 +150,7 @@ func (t *Tester) ask(ctx context.Context, o addondiff.Object, dryRunAt func(path
 	id := o.ID()
 	collection, err := t.collection(ctx, o.APIVersion(), id.Kind, id.Namespace)
 	var result addondiff.Object
-	if collection != "" && !t.denied[collection] {
+	if collection != "" && !t.unpatchable[collection] {
 		err = t.api.Try(ctx, dryRunAt(path.Join(collection, id.Name)), maxResponse, &result)
 	}
 
@@ -160,7 +161,10 @@ func (t *Tester) ask(ctx context.Context, o addondiff.Object, dryRunAt func(path
 	case err == nil && result != nil:
 		return addondiff.Outcome{Object: result}, true
 	case IsDenied(err) && lacksVerb.MatchString(err.Error()):
-		t.denied[collection] = true
+		t.unpatchable[collection] = true
+		t.untried = append(t.untried, id.Kind)
+	case IsDenied(err) && lacksRules.MatchString(err.Error()):
+		t.untried = append(t.untried, id.Kind)
 	}
 
 	t.timeLost += time.Since(began)
@@ -172,6 +176,7 @@ func (t *Tester) ask(ctx context.Context, o addondiff.Object, dryRunAt func(path
 var (
 	deniedByPolicy = regexp.MustCompile(`admission webhook ".*" denied the request|ValidatingAdmissionPolicy '.*' .*denied request`)
 	lacksVerb      = regexp.MustCompile(`cannot patch resource`)
+	lacksRules     = regexp.MustCompile(`cannot create resource|attempting to grant RBAC permissions`)
 	breaksSchema   = regexp.MustCompile(`failed to create typed (patch|live) object`)
 )
 

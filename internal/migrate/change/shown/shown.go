@@ -36,11 +36,18 @@ type Record struct {
 	Pending []string `json:"pending,omitempty"`
 	// Addons means that the previews were compared with the objects of the add-ons.
 	Addons bool `json:"addons,omitempty"`
+	// AddonReads is set instead if the user could read only some of those objects. It has the paths of the requests that were allowed.
+	AddonReads []string `json:"addonReads,omitempty"`
 }
 
-// HasCheckedAddons reports whether the run began with a check of the add-ons' objects. The first release that made that check does not
-// set Addons, and is the first to set Needed and Pending.
-func (r Record) HasCheckedAddons() bool { return r.Addons || len(r.Needed) > 0 || len(r.Pending) > 0 }
+// HasCheckedAddons reports whether the run began with a check of all objects of the add-ons. The first release that made that check does
+// not set Addons, and is the first to set Needed and Pending.
+func (r Record) HasCheckedAddons() bool {
+	if len(r.AddonReads) > 0 {
+		return false
+	}
+	return r.Addons || len(r.Needed) > 0 || len(r.Pending) > 0
+}
 
 // Add adds the changes of a preview to the record, and reports whether that has changed it.
 func (r *Record) Add(changes []drift.Change, undigested []string) (changed bool) {

@@ -32,6 +32,11 @@ const (
 
 	managedBy = "app.kubernetes.io/managed-by"
 
+	// keepPatch is the merge patch of [Keep].
+	keepPatch = `{"metadata":{"labels":{"` + managedBy + `":null},"annotations":{"` + Annotation + `":"true"}}}`
+
+	fieldManager = "muster"
+
 	// appliedVersion is the annotation of the kube-system namespace in which kOps records the manifest that it last applied. It skips
 	// an add-on whose manifest has that hash (v1.35.1:channels/pkg/channels/channel_version.go).
 	appliedVersion = "addons.k8s.io/dns-controller.addons.k8s.io"
@@ -113,9 +118,8 @@ func Observe(ctx context.Context, c typed.Client) (s Status, err error) {
 
 // Keep exempts dns-controller's objects from kOps's pruning: it removes their managed-by label, and annotates them.
 func Keep(ctx context.Context, c typed.Client, log func(string)) error {
-	patch := fmt.Sprintf(`{"metadata":{"labels":{%q:null},"annotations":{%q:"true"}}}`, managedBy, Annotation)
 	for _, o := range objects {
-		if err := mergePatch(ctx, c, o.path, patch); err != nil {
+		if err := mergePatch(ctx, c, o.path, keepPatch); err != nil {
 			return fmt.Errorf("remove the label %s from %s: %w", managedBy, o.name, err)
 		}
 		log(fmt.Sprintf("%s: removed the label %s", o.name, managedBy))
@@ -202,7 +206,7 @@ func getObject(ctx context.Context, c typed.Client, o object) (got partialObject
 }
 
 func mergePatch(ctx context.Context, c typed.Client, path, patch string) error {
-	_, err := sendRequest(ctx, c.CoreV1().RESTClient().Patch(types.MergePatchType).Param("fieldManager", "muster").Body([]byte(patch)), path)
+	_, err := sendRequest(ctx, c.CoreV1().RESTClient().Patch(types.MergePatchType).Param("fieldManager", fieldManager).Body([]byte(patch)), path)
 	return err
 }
 

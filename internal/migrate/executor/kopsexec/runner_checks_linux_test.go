@@ -86,7 +86,7 @@ var runnerFaults = map[string]struct {
 		c.backends.API = other
 		return nil
 	}},
-	"the kubeconfig's user may drain nodes": {"evict pods", []runner.Way{runner.Abort, runner.PrintedCommands}, func(c *command) func() {
+	"the kubeconfig's user has the permissions": {"create on pods/eviction", []runner.Way{runner.Abort, runner.PrintedCommands}, func(c *command) func() {
 		c.kube.DenyInReviews("create pods/eviction")
 		return func() { c.kube.DenyInReviews() }
 	}},
@@ -206,7 +206,7 @@ func TestARollbackThatBringsTheAPIBackIsNotHeldUp(t *testing.T) {
 		kubeconfig, _ := os.ReadFile(c.options.Kubeconfig) // only a server with TLS is recognized while it is down
 		os.WriteFile(c.options.Kubeconfig, bytes.Replace(kubeconfig, []byte("http:"), []byte("https:"), 1), 0o600)
 		c.until(journal.Forward, plan.StepRollControlPlane)
-		runnerFaults["the kubeconfig's user may drain nodes"].cause(c)
+		runnerFaults["the kubeconfig's user has the permissions"].cause(c)
 		runnerFaults["the run's records can be read"].cause(c)
 		c.kube.Break(true)
 		if err := c.check(journal.Back); err != nil {

@@ -105,7 +105,9 @@ func (c *command) open(d journal.Direction) (*runner.Runner, error) {
 	}
 	q := runner.Request{History: h, Store: c.store, Shell: shell.Target{Name: c.name}, Direction: d, Owner: "test", Options: c.options, DryRun: c.dryRun, ListsRefusal: true}
 	q.Accepted = c.accepted
-	return runner.Open(c.t.Context(), q, c.backends, c)
+	backends := c.backends
+	backends.API = c.watchRoles(c.file, !c.dryRun, backends.API)
+	return runner.Open(c.t.Context(), q, backends, c)
 }
 
 // check returns why the runner refuses the command; nil if it does not.

@@ -116,6 +116,7 @@ func (a *settingsAddon) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch r.Method + " " + r.URL.Path {
 	case "GET /api/v1":
 		fmt.Fprint(w, `{"groupVersion": "v1", "resources": [{"name": "configmaps", "kind": "ConfigMap", "namespaced": true},
+			{"name": "serviceaccounts", "kind": "ServiceAccount", "namespaced": true},
 			{"name": "pods", "kind": "Pod", "namespaced": true}, {"name": "pods/eviction", "kind": "Eviction", "group": "policy", "version": "v1"}]}`)
 	case "GET /api/v1/namespaces/kube-system/configmaps/settings":
 		fmt.Fprintf(w, `{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings", "namespace": "kube-system"},

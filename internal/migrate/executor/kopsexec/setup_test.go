@@ -136,6 +136,7 @@ func (s *setup) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.E
 	if change != nil {
 		change(&c)
 	}
+	s.watchRolesOf(f, c.Kube)
 	e, err := kopsexec.New(c)
 	if err != nil {
 		s.t.Fatal(err)

@@ -26,6 +26,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/observe/access"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 )
@@ -123,7 +124,7 @@ func explainFailedReview(err error) error {
 	if unread, ofAddons := errors.AsType[*change.AddonError](err); ofAddons {
 		advice := ""
 		if liveaddons.IsDenied(unread.Err) {
-			advice = "; resume as a user who may get and list the objects of kOps's add-ons"
+			advice = "; resume as a user who may get and list the objects of kOps's add-ons; " + access.Advice
 		}
 		return fmt.Errorf("nothing was updated, because it is unknown whether that would undo an edit of an add-on: %w%s", unread.Err, advice)
 	}

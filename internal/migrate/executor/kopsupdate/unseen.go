@@ -63,7 +63,7 @@ func (p Previewed) Check(ctx context.Context, logf func(string)) error {
 	isAllowed := func(c drift.Change) bool { return slices.Contains(p.Env.AllowedChanges, c.Resource.Address()) }
 	refused := slices.DeleteFunc(slices.Clone(unseen), isAllowed)
 	if len(refused) > 0 {
-		return errors.Join(p.unseenError(ctx, record, refused, logf), rememberStopForAddon(ctx, p.Env, record, refused))
+		return errors.Join(p.unseenError(ctx, record, refused, logf), p.rememberStopForAddon(ctx, record, refused))
 	}
 
 	for _, addon := range p.Stuck {
@@ -126,7 +126,7 @@ func (u Update) newReviewer(ctx context.Context, seen step.Snapshot, logf func(s
 	r.SkipAddons = func(ctx context.Context, cause error) bool {
 		skips := u.maySkipAddons(ctx, cause)
 		if skips {
-			logf("not checked: whether the update undoes an edit of an add-on: " + humanize.Line(cause.Error()))
+			logf("not checked: " + change.DescribeUnreadAddons(cause))
 		}
 		return skips
 	}

@@ -119,6 +119,7 @@ func (j Job) changes() []Use {
 		}},
 		{Purpose: "test the network with probe pods, and restart the pods of add-ons", Need: ToStart, Rules: []Rule{
 			allow("create delete", core, "pods").in(kubeSystem),
+			allow("list", core, "events").in(kubeSystem),
 		}},
 		{Purpose: "probe etcd and kops-controller, and read gossip records", Need: ToStart, Rules: []Rule{
 			allow("create", core, "pods/portforward").in(kubeSystem),

@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/observe/access"
 )
 
 // API is the context of a kubeconfig that was selected for a cluster.
@@ -189,7 +190,7 @@ func (c Cluster) explainListError(api API, server string, cause error) (down boo
 	case answered && status.Code == http.StatusUnauthorized:
 		return false, fmt.Errorf("the API server rejects the credentials of %s; log in again, or %s", name, export)
 	case answered && status.Code == http.StatusForbidden:
-		return false, fmt.Errorf("the user of %s is not allowed to list Nodes; pass another --context, or %s", name, export)
+		return false, fmt.Errorf("the user of %s is not allowed to list Nodes; %s; or pass another --context, or %s", name, access.Advice, export)
 	}
 	return true, fmt.Errorf("cannot reach the API server of %s: %s; check your VPN, proxy and login, or %s", name, humanize.Line(cause.Error()), export)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/access"
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
@@ -93,7 +94,7 @@ func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) err
 
 	err = eachObject(ctx, api, "/api/v1/persistentvolumes", volumes.add)
 	if isDenied(err) {
-		c.AddDeniedRead("PersistentVolumes", humanize.Line(err.Error())+"; allow the kubeconfig's user to list persistentvolumes")
+		c.AddDeniedRead("PersistentVolumes", humanize.Line(err.Error())+"; allow the kubeconfig's user to list persistentvolumes; "+access.Advice)
 	} else if err != nil {
 		c.AddInspectionGap("PersistentVolumes", humanize.Line(err.Error()))
 	}

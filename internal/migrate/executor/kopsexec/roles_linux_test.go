@@ -1,0 +1,157 @@
+package kopsexec_test
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/observe/access"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
+	"github.com/muster-dev/muster/internal/migrate/runner"
+	"github.com/muster-dev/muster/internal/testing/accesstest"
+)
+
+// become gives the command's user other roles. Without any, the user is an administrator.
+func (c *command) become(roles accesstest.Roles) {
+	if earlier, isRestricted := c.backends.API.(accesstest.Enforcer); isRestricted {
+		c.backends.API = earlier.Next
+	}
+	if roles != nil {
+		c.backends.API = accesstest.Enforcer{Roles: roles, Next: c.backends.API}
+	}
+}
+
+func releasedRoles(t *testing.T) accesstest.Roles {
+	return accesstest.Parse(t, accesstest.Released, accesstest.Correction)
+}
+
+// requiredRoles returns the printed roles without what they call optional.
+func requiredRoles(*testing.T) (all accesstest.Roles) {
+	for _, use := range (access.Job{Changes: true}).Uses() {
+		for _, r := range use.Rules {
+			role := rbacv1.Role{Rules: []rbacv1.PolicyRule{{Verbs: r.Verbs, APIGroups: []string{r.Group}, Resources: r.Resources, NonResourceURLs: r.Resources, ResourceNames: r.Names}}}
+			role.Namespace = r.Namespace
+			if use.Need != access.Optional {
+				all = append(all, role)
+			}
+		}
+	}
+	return all
+}
+
+func TestARestrictedUserMigratesAndRollsBack(t *testing.T) {
+	for name, c := range map[string]struct {
+		newCommand func(*testing.T) *command
+		roles      func(*testing.T) accesstest.Roles
+	}{
+		"the roles of an earlier release":                {commandViaKops, releasedRoles},
+		"the roles of an earlier release with Terraform": {commandViaTerraform, releasedRoles},
+		"no optional permission":                         {commandViaKops, requiredRoles},
+	} {
+		t.Run(name, func(t *testing.T) {
+			checkMigrationAndRollback(t, func(t *testing.T) *command {
+				restricted := withSettingsAddon(c.newCommand(t)).command
+				restricted.become(c.roles(t))
+				return restricted
+			})
+		})
+	}
+}
+
+func TestAMissingPermissionRefusesAStartButNoRunThatHasBegun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := commandViaKops(t)
+		c.become(accesstest.Parse(t, accesstest.Released))
+		err := c.check(journal.Forward)
+		for _, text := range []string{"nothing was changed", "watch on nodes, pods", "optional, to tell why an evicted pod is missing", "muster iam operator-roles --changes"} {
+			if !errors.As(err, new(*runner.InputError)) || !strings.Contains(err.Error(), text) {
+				t.Errorf("got %v, want %q", err, text)
+			}
+		}
+
+		c.become(nil)
+		c.until(journal.Forward, plan.StepRollControlPlane)
+		c.become(accesstest.Parse(t, accesstest.Released))
+		if err := c.check(journal.Back); err != nil || !strings.Contains(c.trace.String(), "a step may stop") {
+			t.Errorf("%v\n%s", err, c.trace)
+		}
+	})
+}
+
+func TestThePatchesOfDNSControllerAreTriedBeforeTheFirstStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := commandViaKops(t)
+		c.backends.API = forbidding{c.kube, func(r *http.Request) bool {
+			return r.Method == http.MethodPatch && strings.HasSuffix(r.URL.Path, "/kops:dns-controller")
+		}}
+
+		for _, c.dryRun = range []bool{true, false} {
+			got := c.refusals(journal.Forward)
+			if !strings.Contains(got, "clusterrole/kops:dns-controller: forbidden") || !strings.Contains(got, "clusterrolebinding/kops:dns-controller: forbidden") {
+				t.Errorf("dry run %t: got %q", c.dryRun, got)
+			}
+		}
+	})
+}
+
+// The roles of the earlier release can get the ConfigMap of the add-on, and the required ones cannot. Neither may list service accounts.
+func TestAnEditThatOneUserCouldSeeIsNotUndoneByANarrowerOne(t *testing.T) {
+	const unknown, unseen = "it is unknown whether that would undo an edit of an add-on", "that you were not shown"
+	type turn struct {
+		roles func(*testing.T) accesstest.Roles
+		stop  string
+	}
+	admin := func(*testing.T) accesstest.Roles { return nil }
+
+	for name, turns := range map[string][]turn{
+		"begun by an administrator":   {{admin, unseen}, {releasedRoles, unknown}, {admin, unseen}},
+		"begun by a restricted user":  {{releasedRoles, unseen}, {requiredRoles, unknown}, {releasedRoles, unseen}},
+		"stopped for a wider user":    {{requiredRoles, "paused"}, {releasedRoles, unseen}, {requiredRoles, unknown}, {releasedRoles, unseen}},
+		"stopped for an admin":        {{requiredRoles, "paused"}, {admin, unseen}, {requiredRoles, unknown}, {admin, unseen}},
+		"continued before it is seen": {{releasedRoles, "paused"}, {requiredRoles, unknown}, {releasedRoles, unseen}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a := withSettingsAddon(commandViaKops(t))
+				progress := a.progress
+				for _, turn := range turns {
+					a.become(turn.roles(t))
+					a.progress = editsInFirstStep{progress, func() {
+						a.edit("hunter2")
+						a.setPaused(turn.stop == "paused")
+					}}
+
+					result, err := a.once(journal.Forward, false)
+					if _, isApplied := a.state(); err != nil || isApplied || !strings.Contains(result.Why, turn.stop) {
+						t.Fatalf("the edit is undone: %t; want a stop with %q, got %+v, %v\n%s", isApplied, turn.stop, result, err, a.trace)
+					}
+					a.setPaused(false)
+				}
+
+				// The last user was shown the edit, and can give it up.
+				a.options.Allow = []string{settingsAddress}
+				a.wantEnd(journal.Forward, runstate.EndedDone, cluster.None)
+				a.wantSaved("hunter2")
+			})
+		})
+	}
+}
+
+func (c *command) setPaused(paused bool) {
+	err := runstate.UpdateControl(c.t.Context(), c.store, c.name, runstate.RunID(c.file), func(control *runstate.Control) {
+		control.Paused = nil
+		if paused {
+			control.Paused = &runstate.Request{By: "test"}
+		}
+	})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
