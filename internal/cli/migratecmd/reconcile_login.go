@@ -1,6 +1,7 @@
 package migratecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -119,26 +120,38 @@ func awaitLoginIfEnded(ctx context.Context, s console.Streams, mayWait bool) err
 
 // awaitLogin tells the operator to log in, below the state of the cluster if there is one. It returns once there are credentials again.
 func awaitLogin(ctx context.Context, s console.Streams, missing *awslogin.Error, state string) error {
-	how := "In another terminal, " + missing.Next + "."
+	how := "If necessary, " + missing.Next + "."
 	if !missing.Command.IsZero() {
 		how = "Log in again, in another terminal:\n  " + missing.Command.String()
 	}
 	waiting := fmt.Sprintf("Muster waits for up to %s, changes nothing meanwhile, and then goes on.\nCtrl-C ends the wait.", humanize.Duration(loginTimeout))
 	fmt.Fprintf(s.Err, "\n%s\n", joinParagraphs(state, "The AWS login has ended: "+missing.What+".\n"+how, waiting))
 
-	login := awslogin.FromContext(ctx)
 	deadline := time.Now().Add(loginTimeout).Round(0) // by the wall clock, which also runs while the machine sleeps
-	for time.Now().Before(deadline) {
-		if login.Check(ctx) == nil {
+	attempts, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+
+	for awaitNextAttempt(attempts, s, missing) && time.Now().Before(deadline) {
+		if awslogin.FromContext(ctx).Check(attempts) == nil {
 			fmt.Fprint(s.Err, "Logged in again.\n\n")
 			return nil
 		}
-
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(loginInterval):
-		}
 	}
-	return missing
+	return cmp.Or(ctx.Err(), error(missing))
+}
+
+// awaitNextAttempt reports whether to try to get credentials again. A credential_process runs only when the operator says so, since it
+// may ask for an MFA code or open a browser each time.
+func awaitNextAttempt(ctx context.Context, s console.Streams, missing *awslogin.Error) bool {
+	if missing.Command.IsZero() {
+		_, ended, _ := question.Line(ctx, s, "Press Enter to run the credential_process again.") // an error ends the input
+		return !ended
+	}
+
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(loginInterval):
+		return true
+	}
 }

@@ -6,8 +6,11 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -202,6 +205,41 @@ func TestALoginThatEndsDuringAQuestionIsAwaitedBeforeTheRun(t *testing.T) {
 	if result, err := wait(); result.Prompt == nil {
 		t.Errorf("the run ends with %+v, %v; want the next approval", result, err)
 	}
+}
+
+func TestACredentialProcessRunsAgainWhenTheOperatorSaysSo(t *testing.T) {
+	r := newLoginRun(t, plan.StepRollWorkers)
+	output := filepath.Join(t.TempDir(), "credentials.json")
+	t.Setenv("PATH", "/bin:/usr/bin")
+	r.must(os.WriteFile(os.Getenv("AWS_CONFIG_FILE"), []byte("[profile platform]\ncredential_process = cat "+output+" 2>/dev/null\n"), 0o600))
+	ctx := awslogin.NewContext(t.Context())
+	if _, err := s3.Open(ctx, s3.Config{Bucket: "kops-state"}); err == nil {
+		t.Fatal("there are credentials")
+	}
+
+	ended := make(chan error, 1)
+	go func() { ended <- awaitLoginIfEnded(ctx, r.m.s, true) }()
+	r.term.Answer(`^Press Enter`, "")
+	r.term.Expect(`^Press Enter`)
+	r.must(os.WriteFile(output, []byte(`{"Version": 1, "AccessKeyId": "id", "SecretAccessKey": "key"}`), 0o600))
+	r.term.Type("\n")
+	r.must(<-ended)
+}
+
+func TestTheWaitForALoginHasADeadline(t *testing.T) {
+	r := newLoginRun(t, plan.StepRollWorkers)
+	r.must(os.RemoveAll(filepath.Join(r.sso.Home, ".aws", "sso"))) // so that no attempt needs the network
+
+	synctest.Test(t, func(t *testing.T) {
+		ctx := awslogin.NewContext(t.Context())
+		_, err := s3.Open(ctx, s3.Config{Bucket: "kops-state"})
+		missing, _ := errors.AsType[*awslogin.Error](err)
+
+		began := time.Now()
+		if err := awaitLogin(ctx, console.Streams{Err: io.Discard}, missing, ""); !errors.Is(err, missing) || time.Since(began) != loginTimeout {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
 }
 
 func TestWithoutATerminalARunStopsWithOneError(t *testing.T) {
