@@ -190,3 +190,27 @@ func TestColorIsOnlyForThoseWhoWantIt(t *testing.T) {
 		}
 	}
 }
+
+func TestNoPasteIsAKey(t *testing.T) {
+	for name, paste := range map[string]func(*ptytest.Session){
+		"one letter":           func(s *ptytest.Session) { s.Paste("h") },
+		"a paste that stalls":  func(s *ptytest.Session) { s.PasteSlowly(1200*time.Millisecond, "kops -", "h", "\n") },
+		"pieces without marks": func(s *ptytest.Session) { s.TypeSlowly(20*time.Millisecond, "h", "elm list -", "h") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var approvals atomic.Int32
+			v, term := show(t, func(c *Config) {
+				c.Keys = []Key{{Rune: 'h', Label: "approve", Do: func(context.Context) (string, error) {
+					return fmt.Sprint("approval number ", approvals.Add(1)), nil
+				}}}
+			})
+			startAt(v, 3)
+
+			paste(term)
+			term.WantScreen(" " + ignoredPaste)
+
+			term.Type("h")
+			term.WantScreen(" approval number 1")
+		})
+	}
+}
