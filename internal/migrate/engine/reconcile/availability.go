@@ -15,9 +15,7 @@ import (
 
 const (
 	// baselineTimeout bounds the wait for the first probes: a pod may have to pull its image.
-	baselineTimeout = 3 * time.Minute
-	// baselineProbes is how many probes each probe source sends for a baseline.
-	baselineProbes   = 20
+	baselineTimeout  = 3 * time.Minute
 	progressInterval = time.Second
 	// sampleTimeout is how long a probe source may take to report what it has measured.
 	sampleTimeout = 30 * time.Second
@@ -99,8 +97,8 @@ func (d *driver) measureBaseline(ctx context.Context) error {
 			return stopf(runstate.CauseCheck, "cannot probe the API from %s: %v", probe.DescribeSource(v.Name()), w.failure(v.Name()))
 		case outage != "":
 			return stopf(runstate.CauseCheck, "cannot reach the API from %s: %s", probe.DescribeSource(v.Name()), outage)
-		case !ok || best.Sent < baselineProbes:
-			return stopf(runstate.CauseCheck, "only %s came from %s in %s, and a baseline needs %d", humanize.Count(best.Sent, "API probe"), probe.DescribeSource(v.Name()), humanize.Duration(baselineTimeout), baselineProbes)
+		case !ok || best.Sent < probe.BaselineProbes:
+			return stopf(runstate.CauseCheck, "only %s came from %s in %s, and a baseline needs %d", humanize.Count(best.Sent, "API probe"), probe.DescribeSource(v.Name()), humanize.Duration(baselineTimeout), probe.BaselineProbes)
 		case best.Failed == best.Sent:
 			return stopf(runstate.CauseCheck, "cannot reach the API from %s: %s", probe.DescribeSource(v.Name()), best.LastErr)
 		}
@@ -115,7 +113,7 @@ func (d *driver) baselineComplete(w *measurement) bool {
 		if w.failure(v.Name()) != nil || d.describeOutage(v.Name()) != "" {
 			return true
 		}
-		if best, ok := probe.BestPath(recent, v.Name()); !ok || best.Sent < baselineProbes || d.meter.Streak(v.Name()) == 0 {
+		if best, ok := probe.BestPath(recent, v.Name()); !ok || best.Sent < probe.BaselineProbes || d.meter.Streak(v.Name()) == 0 {
 			return false
 		}
 	}

@@ -121,7 +121,7 @@ func (r *Roll) decide(ctx context.Context) (v *view, d decision, err error) {
 			v = r.observe(ctx)
 			took := time.Since(v.Time)
 			expires = time.Now().Add(took)
-			r.scheduleObservation(took)
+			r.scheduleObservation(took, v.expectsNewsSoon())
 		}
 		if ctx.Err() != nil {
 			return nil, d, context.Cause(ctx)
@@ -163,8 +163,13 @@ func (r *Roll) observe(ctx context.Context) *view {
 
 // scheduleObservation sets the time of the next observation. On average a roll makes at most two in each interval, and
 // pauses for as long as they take, to limit the load on a large cluster's APIs.
-func (r *Roll) scheduleObservation(took time.Duration) {
-	r.due = time.Now().Add(max(r.Interval-took, took))
+func (r *Roll) scheduleObservation(took time.Duration, soon bool) {
+	interval := r.Interval
+	if soon {
+		interval /= 2
+	}
+	r.due = time.Now().Add(max(interval-took, took))
+
 	period := max(r.Interval/2, 2*took)
 	if rested := time.Now().Add(-observationBurst * period); r.earliest.Before(rested) {
 		r.earliest = rested

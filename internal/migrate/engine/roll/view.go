@@ -1,6 +1,7 @@
 package roll
 
 import (
+	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/plan/limit"
@@ -202,6 +203,16 @@ func (v *view) resolveLimits() {
 // needsHandover reports whether an instance is replaced by a [Handover]. A broken node in a rollback is not: it could not watch its successor.
 func (v *view) needsHandover(i *instanceView) bool {
 	return v.successorFirst && i.Outdated && (i.hasBegun(launchSuccessor) || i.Node != nil && (i.isHealthy() || !v.Rollback))
+}
+
+// expectsNewsSoon reports whether pods are starting, on a new node or after an eviction. Each stage of that takes seconds, and the next
+// begins only when the roll has seen its end.
+func (v *view) expectsNewsSoon() bool {
+	isStarting := func(a Absence) bool { return a.Needs == NeedsTime && !a.Stuck }
+	isJoiningNode := func(i *instanceView) bool { return i.status == joining && i.Node != nil && !i.isHealthy() }
+	hasJoiningNode := func(g *groupView) bool { return g.count(isJoiningNode) > 0 }
+
+	return slices.ContainsFunc(v.Absences, isStarting) || slices.ContainsFunc(v.groups, hasJoiningNode)
 }
 
 // hasWork reports whether the roll has something to begin or to finish in a group.

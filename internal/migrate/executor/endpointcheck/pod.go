@@ -59,7 +59,7 @@ func (c Checker) probeFrom(ctx context.Context, node, image string, addrs []neti
 	waiting, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var rejection error
-	err := c.env.PollUntilDone(waiting, "run the probe pods", func(ctx context.Context) (string, error) {
+	err := c.env.PollPods(waiting, "run the probe pods", func(ctx context.Context) (string, error) {
 		var pending []string
 		for _, p := range probes {
 			if p.passed {

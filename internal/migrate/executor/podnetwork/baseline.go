@@ -14,12 +14,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// The test of the old workers may take baselineTimeout, or else baselinePolls, since each of its pods is created in one poll and read in a
-// later one.
-const (
-	baselineTimeout = 3 * time.Minute
-	baselinePolls   = 10
-)
+// baselineTimeout bounds the test of the old workers.
+const baselineTimeout = 3 * time.Minute
 
 // baseline returns the action that makes the test with an old worker, before any update. If none passes, no canary would.
 func (c *checker) baseline(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
@@ -50,9 +46,9 @@ func (c *checker) testOldWorkers(ctx context.Context, w step.Snapshot) error {
 	if len(workers) == 0 || len(sources) == 0 { // then there is nothing to compare with, or the cluster does not validate
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(baselineTimeout, baselinePolls*c.env.Poll))
+	ctx, cancel := context.WithTimeout(ctx, baselineTimeout)
 	defer cancel()
-	err = c.env.PollUntilDone(ctx, "reach a pod on a worker", func(ctx context.Context) (pending string, err error) {
+	err = c.env.PollPods(ctx, "reach a pod on a worker", func(ctx context.Context) (pending string, err error) {
 		if withRoom := slices.DeleteFunc(slices.Clone(workers), func(h host) bool { return c.full[h.name] }); len(withRoom) > 0 {
 			workers = withRoom
 		}

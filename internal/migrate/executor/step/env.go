@@ -110,6 +110,18 @@ func (e *Env) Leftovers() []string {
 // PollUntilDone polls until check reports nothing pending, or ctx ends. Errors are retried unless they are permanent: API servers
 // are unavailable at times, above all while they are replaced.
 func (e *Env) PollUntilDone(ctx context.Context, what string, check func(context.Context) (pending string, err error)) error {
+	return poll(ctx, e.Poll, what, check)
+}
+
+// podPoll is the interval for a few of Muster's own pods, which start within seconds.
+const podPoll = time.Second
+
+// PollPods is [Env.PollUntilDone] for a check that asks only the API, and only about a few pods. It checks more often.
+func (e *Env) PollPods(ctx context.Context, what string, check func(context.Context) (pending string, err error)) error {
+	return poll(ctx, min(e.Poll, podPoll), what, check)
+}
+
+func poll(ctx context.Context, interval time.Duration, what string, check func(context.Context) (pending string, err error)) error {
 	last := "no check has finished"
 	var notice retry.Notice
 	for {
@@ -126,7 +138,7 @@ func (e *Env) PollUntilDone(ctx context.Context, what string, check func(context
 			last = humanize.Line(err.Error())
 		}
 		select {
-		case <-time.After(e.Poll):
+		case <-time.After(interval):
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return fmt.Errorf("%s: timed out: %s", what, last)

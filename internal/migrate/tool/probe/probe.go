@@ -103,8 +103,15 @@ func (s Sample) IsDefiniteFailure() bool {
 	return !s.OK()
 }
 
-// retryInterval is the pause after a failed probe.
-const retryInterval = 20 * time.Millisecond
+const (
+	// retryInterval is the pause after a failed probe.
+	retryInterval = 20 * time.Millisecond
+
+	// BaselineProbes is how many probes of a path a run waits for before its first change. They follow each other after at most
+	// baselineInterval.
+	BaselineProbes   = 20
+	baselineInterval = 100 * time.Millisecond
+)
 
 // Run probes until ctx ends and writes a line of JSON for every sample. It returns the first error of writing, or
 // nil.
@@ -137,7 +144,7 @@ func Watch(ctx context.Context, cfg Config, sink func(Sample) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, t := range cfg.Targets {
 		g.Go(func() error {
-			for {
+			for sent := 1; ; sent++ {
 				s, ok := cfg.probe(ctx, t)
 				if !ok {
 					return nil
@@ -145,19 +152,26 @@ func Watch(ctx context.Context, cfg Config, sink func(Sample) error) error {
 				if err := sink(s); err != nil {
 					return err
 				}
-				pause := cfg.Interval
-				if !s.OK() {
-					pause = retryInterval
-				}
 				select {
 				case <-ctx.Done():
 					return nil
-				case <-time.After(pause):
+				case <-time.After(cfg.pauseAfter(s, sent)):
 				}
 			}
 		})
 	}
 	return g.Wait()
+}
+
+// pauseAfter returns the time between a sample and the next probe of its path. sent counts that path's probes.
+func (c Config) pauseAfter(s Sample, sent int) time.Duration {
+	switch {
+	case !s.OK():
+		return retryInterval
+	case sent < BaselineProbes:
+		return min(c.Interval, baselineInterval)
+	}
+	return c.Interval
 }
 
 // probe makes one probe. ok is false if ctx ended before there was a result.
