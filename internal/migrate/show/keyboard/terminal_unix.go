@@ -21,6 +21,7 @@ func (t terminal) passKeys() (restore func(), err error) {
 
 	modes := *before
 	modes.Lflag &^= unix.ICANON | unix.ECHO
+	modes.Lflag |= unix.NOFLSH // or Ctrl-C would drop a part of the display, and its next redraw would erase lines above it
 	modes.Cc[unix.VMIN], modes.Cc[unix.VTIME] = 0, 0
 	if err := unix.IoctlSetTermios(fd, setTermios, &modes); err != nil {
 		return nil, fmt.Errorf("set the terminal's modes: %w", err)
