@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"sigs.k8s.io/yaml"
 
 	"github.com/muster-dev/muster/internal/kube"
@@ -41,12 +42,19 @@ func (s *setup) newUser(name string) (kubeconfig string) {
 		s.Fatal(err)
 	}
 
+	return s.kubeconfigOf(&clientcmdapi.AuthInfo{Token: token.Status.Token})
+}
+
+// kubeconfigOf returns the administrator's kubeconfig with another user.
+func (s *setup) kubeconfigOf(user *clientcmdapi.AuthInfo) (kubeconfig string) {
+	s.Helper()
 	config, err := clientcmd.LoadFromFile(s.kube.Admin)
 	if err != nil {
 		s.Fatal(err)
 	}
-	config.AuthInfos[s.name].Token = token.Status.Token
-	kubeconfig = filepath.Join(s.TempDir(), name+".kubeconfig")
+
+	config.AuthInfos[s.name] = user
+	kubeconfig = filepath.Join(s.TempDir(), "kubeconfig")
 	if err := clientcmd.WriteToFile(*config, kubeconfig); err != nil {
 		s.Fatal(err)
 	}
