@@ -53,7 +53,7 @@ func (r *Runner) checkAccess(ctx context.Context) error {
 	case missing.Lacks(access.ToStart):
 		r.warnf("a step may stop, because the kubeconfig's user lacks permissions:%s", missing.Only(access.ToStart))
 	case missing.Lacks(access.Optional) && isStart:
-		r.reporter.Say("The kubeconfig's user lacks optional permissions, and Muster does without them:" + missing.String())
+		r.reporter.Say("Muster does without some permissions that the kubeconfig's user lacks:" + missing.String())
 		r.lacksOptional = missing
 	}
 

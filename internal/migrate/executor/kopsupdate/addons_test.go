@@ -1,6 +1,7 @@
 package kopsupdate
 
 import (
+	"errors"
 	"net/http"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
+	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/change/shown"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -51,6 +53,23 @@ func TestWhoMayGoOnWithoutReadingTheAddons(t *testing.T) {
 
 		if got := u.maySkipAddons(t.Context(), &kube.StatusError{Code: http.StatusForbidden}); got != c.want {
 			t.Errorf("%s: got %t, want %t", what, got, c.want)
+		}
+	}
+}
+
+func TestARunThatBeganWithSomeAddonsGoesOnWithTheSameOnes(t *testing.T) {
+	const configMaps, roles = "/api/v1/configmaps", "/apis/rbac.authorization.k8s.io/v1/roles"
+	config := step.Config{Store: new(mem.Store), Run: "run"}
+	config.Problem.Cluster = "lyra.k8s.local"
+	u := Update{Env: step.NewEnv(config)}
+	if err := Remember(t.Context(), u.Env, &shown.Record{Needed: []string{"LaunchTemplate"}, AddonReads: []string{configMaps}}); err != nil {
+		t.Fatal(err)
+	}
+
+	for denied, want := range map[string]bool{roles: true, configMaps: false} {
+		cause := errors.Join(&kube.StatusError{Code: http.StatusForbidden}, &liveaddons.PartialError{Denied: []string{denied}})
+		if got := u.maySkipAddons(t.Context(), cause); got != want {
+			t.Errorf("without %s: got %t, want %t", denied, got, want)
 		}
 	}
 }

@@ -137,11 +137,16 @@ func (m Missing) String() string {
 
 // String is such as "to drain nodes: patch on nodes; create on pods/eviction".
 func (u DeniedUse) String() string {
-	text := "to " + u.Purpose + ": " + Describe(u.Denied)
-	if u.Need == Optional {
-		return "optional, " + text
+	if u.Need != Optional {
+		return "to " + u.Purpose + ": " + Describe(u.Denied)
 	}
-	return text
+
+	// There can be dozens of these, and their API groups would hide the others.
+	short := slices.Clone(u.Denied)
+	for i := range short {
+		short[i].Group = ""
+	}
+	return "optional, to " + u.Purpose + ": " + Describe(short)
 }
 
 // Describe names some requests in their order, and joins those that differ only in the verb or in the resource.
