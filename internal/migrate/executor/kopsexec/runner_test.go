@@ -259,3 +259,37 @@ func TestTheRunnerDoesNotBeginIfKopsCannotPreview(t *testing.T) {
 		}
 	})
 }
+
+// countingProvider counts the observations of a cloud.
+type countingProvider struct {
+	cloud.Provider
+	observations *int
+}
+
+func (p countingProvider) Observe(ctx context.Context) (*cloud.Observation, error) {
+	*p.observations++
+	return p.Provider.Observe(ctx)
+}
+
+func TestAllStepsOfADryRunShareOneObservation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, observations := commandViaKops(t), 0
+		c.backends.Cloud = func(context.Context, *cluster.Cluster, time.Duration) (cloud.Provider, error) {
+			return countingProvider{c.provider, &observations}, nil
+		}
+		r, err := c.open(journal.Forward)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+
+		for range 2 { // the second must not use the observation of the first
+			time.Sleep(time.Second)
+			observations = 0
+			p, err := r.Preview(t.Context(), false)
+			if err != nil || len(p.Steps) < 10 || observations != 1 {
+				t.Errorf("a dry run of %d steps made %d observations, with the error %v; want one", len(p.Steps), observations, err)
+			}
+		}
+	})
+}
