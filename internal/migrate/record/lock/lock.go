@@ -79,8 +79,8 @@ type Lock struct {
 	// expires is when the last successful renewal runs out. wallClock is [time.Now], except in a test.
 	expires   atomic.Pointer[time.Time]
 	wallClock func() time.Time
-	// denial is the error of the last renewal, if the state store has denied it.
-	denial atomic.Pointer[error]
+	// failure is the error of the last renewal; nil if that has succeeded.
+	failure atomic.Pointer[error]
 }
 
 // WatchTime is how long a lock that has expired without being released is watched before it is taken. Clocks differ, and
@@ -285,8 +285,12 @@ func (l *Lock) awaitExpiry(ctx context.Context) error {
 // errExpired says why the lock was not renewed in time.
 func (l *Lock) errExpired() error {
 	why := errors.New("this machine was suspended or the state store did not respond")
-	if denial := l.denial.Load(); denial != nil {
-		why = fmt.Errorf("it could not be renewed: %w", *denial)
+	switch failure := l.failure.Load(); {
+	case failure == nil:
+	case errors.Is(*failure, store.ErrDenied):
+		why = fmt.Errorf("it could not be renewed: %w", *failure)
+	default:
+		why = fmt.Errorf("%w: %w", why, *failure)
 	}
 	return fmt.Errorf("renew lock %s: %w: it expired at %s, because %w", l.key, ErrLost, l.expires.Load().Format(time.RFC3339), why)
 }
@@ -325,10 +329,10 @@ func (l *Lock) renew(ctx context.Context) error {
 	}
 	l.expires.Store(new(l.state.Expires))
 
-	if errors.Is(err, store.ErrDenied) {
-		l.denial.Store(&err)
-	} else if ctx.Err() == nil {
-		l.denial.Store(nil)
+	if err == nil {
+		l.failure.Store(nil)
+	} else if ctx.Err() == nil { // a deadline says less than the failure before it
+		l.failure.Store(&err)
 	}
 	return err
 }
