@@ -6,6 +6,10 @@ import (
 	"slices"
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	rbacapply "k8s.io/client-go/applyconfigurations/rbac/v1"
+	"k8s.io/client-go/kubernetes"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe/access"
@@ -78,5 +82,33 @@ func TestThePrintedRolesAllowWhatIsChecked(t *testing.T) {
 	migration.Karpenter, migration.FloatingIPs = true, true
 	if missing := s.reviewAccess(operator, migration); missing.Lacks(access.Optional) {
 		t.Errorf("the roles for a migration lack: %s", missing)
+	}
+	s.applyRoleOfNodes(operator)
+}
+
+// applyRoleOfNodes makes the requests of a plan with floating IPs that no access review decides: a server-side apply that creates an
+// object of one name, and that grants permissions.
+func (s *setup) applyRoleOfNodes(kubeconfig string) {
+	s.Helper()
+	api, err := kube.Open(kube.Config{Kubeconfig: kubeconfig})
+	if err != nil {
+		s.Fatal(err)
+	}
+	client, err := kubernetes.NewForConfig(api.Rest)
+	if err != nil {
+		s.Fatal(err)
+	}
+
+	const name, group = "muster-agent", "rbac.authorization.k8s.io"
+	rule := rbacapply.PolicyRule().WithAPIGroups("discovery.k8s.io").WithResources("endpointslices").WithVerbs("list", "watch")
+	binding := rbacapply.RoleBinding(name, "default").WithRoleRef(rbacapply.RoleRef().WithAPIGroup(group).WithKind("Role").WithName(name)).
+		WithSubjects(rbacapply.Subject().WithAPIGroup(group).WithKind("Group").WithName("system:nodes"))
+
+	options := metav1.ApplyOptions{FieldManager: "muster"}
+	if _, err := client.RbacV1().Roles("default").Apply(s.Context(), rbacapply.Role(name, "default").WithRules(rule), options); err != nil {
+		s.Error(err)
+	}
+	if _, err := client.RbacV1().RoleBindings("default").Apply(s.Context(), binding, options); err != nil {
+		s.Error(err)
 	}
 }
