@@ -155,3 +155,15 @@ func (c *command) setPaused(paused bool) {
 		c.t.Fatal(err)
 	}
 }
+
+// The fake cloud does not tell that setting, as AWS does not with the policy of an earlier release.
+func TestARollbackSaysThatItCannotRestoreCrossZoneLoadBalancing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := commandViaKops(t)
+		c.until(journal.Forward, plan.StepRollControlPlane)
+		c.until(journal.Back, "")
+		if !strings.Contains(c.trace.String(), "is left as it is, because the run has no record of its earlier setting") {
+			t.Errorf("the rollback does not say so:\n%s", c.trace)
+		}
+	})
+}

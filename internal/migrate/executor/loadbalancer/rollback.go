@@ -102,6 +102,10 @@ func (b balancer) unexpose(_ context.Context, w step.Snapshot, s plan.Planned) (
 		if err == nil {
 			err = b.env.Infrastructure.Unexpose(ctx, want, before)
 		}
+		if err == nil && before.CrossZone == nil { // as when the run began with the policy of an earlier release
+			logf("cross-zone load balancing of " + lb.Name + " is left as it is, because the run has no record of its earlier setting")
+		}
+
 		left := "what the run has added to " + lb.Name + " for workers"
 		if l, listens := lb.Listener(kops.ControllerPort); listens {
 			left += ". It does no harm while cross-zone load balancing is on. Your next update turns that off, so first delete the listener: " +
