@@ -32,5 +32,5 @@ func TestManualGivesRolesToARestrictedUser(t *testing.T) {
 	s.Setenv("KUBECONFIG", alice)
 	s.wantOutput(s.typeLine(0, "muster reconcile cluster --plan plan.yaml -o json"), `"refusals": []`)
 
-	s.wantOutput(s.typeLine(2, "muster reconcile cluster --plan plan.yaml -o json --kops-before ./missing"), `"cause": "blocked"`, `"steps": []`)
+	s.wantOutput(s.do(2, "reconcile", "cluster", "--plan", "plan.yaml", "-o", "json", "--kops-before", "./missing"), `"cause": "blocked"`, `"steps": []`)
 }
