@@ -74,7 +74,7 @@ func (m *migration) addFlags() {
 	f := m.cmd.Flags()
 	f.BoolVar(&m.dryRun, "dry-run", false, "change nothing; with -v, list every command and resource")
 	f.StringVar(&m.onlyRun, runFlag, "", "start or continue only the run with this `ID`, as a printed command has it")
-	f.Lookup("yes").Usage = "start or continue without asking; it approves no step"
+	f.Lookup("yes").Usage = "start or continue without the prompt; it approves no step"
 	f.Lookup("verbose").Usage = "print more"
 	f.Lookup(kopsFlag).Usage = "the kOps `binary` that migrates (default: found, or downloaded)"
 	f.Lookup(kopsBeforeFlag).Usage = "the kOps `binary` that a rollback needs (default: found, or downloaded)"
