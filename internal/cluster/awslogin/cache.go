@@ -142,7 +142,7 @@ func (c *cache) isUsable() bool {
 		return false
 	}
 
-	// While the metadata service is down, AWS extends an instance's credentials (AWS SDKs and Tools Reference Guide, "IMDS credential provider").
+	// While the metadata service is down, the SDK goes on with an instance's credentials (credentials/ec2rolecreds/provider.go, HandleFailToRefresh).
 	mayBeExtended := c.source.kind == fromInstance
 	return !c.current.CanExpire || now().Before(c.current.Expires) || mayBeExtended
 }

@@ -1,7 +1,7 @@
 // Package ssotest is a fake of IAM Identity Center and of STS's AssumeRole, in front of a fake AWS that then refuses expired sessions.
 //
 // The files and the responses are those that the SDK reads (credentials/ssocreds, and the deserializers of service/sso, service/ssooidc
-// and service/sts). The errors for an expired session are in the API references of S3 and EC2, and among the common errors of the others.
+// and service/sts). The errors for an expired session have not been compared with those of AWS itself.
 package ssotest
 
 import (
