@@ -45,7 +45,8 @@ func TestWhatTheMigrationItselfChangesIsNotCalledAnEdit(t *testing.T) {
 
 	// With this override, the NLB would get no targets.
 	flags := []string{"--dry-run", "--lifecycle-overrides=AutoscalingGroup=ExistsAndWarnIfChanges"}
-	advised := printedOverrides.FindStringSubmatch(s.migrateCommand(4, flags...))
+	_, blockers, _ := strings.Cut(s.migrateCommand(4, flags...), "BLOCKERS") // the command before them repeats the operator's own flag
+	advised := printedOverrides.FindStringSubmatch(blockers)
 	if advised == nil {
 		t.Fatal("the refusal of the override has no flag")
 	}
