@@ -6,17 +6,17 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/testing/accesstest"
 )
 
 // Request is a request for a resource, as an authorizer sees it.
-type Request struct {
-	Verb, Group, Resource, Subresource, Namespace, Name string
-}
+type Request = kube.Access
 
 // Forbid makes the cluster answer 403 to the requests for which forbids is true, and deny them in access reviews. nil allows all.
 func (c *Cluster) Forbid(forbids func(Request) bool) {
@@ -48,41 +48,6 @@ func RestrictedRole(r Request) bool {
 	return false
 }
 
-// parseRequest returns what a request asks for. Its Resource is empty for discovery and other plain URLs.
-func parseRequest(r *http.Request) Request {
-	var asked Request
-
-	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
-	switch {
-	case parts[0] == "api" && len(parts) > 2:
-		parts = parts[2:]
-	case parts[0] == "apis" && len(parts) > 3:
-		asked.Group, parts = parts[1], parts[3:]
-	default:
-		return asked
-	}
-
-	if parts[0] == "namespaces" && len(parts) > 2 {
-		asked.Namespace, parts = parts[1], parts[2:]
-	}
-	parts = append(parts, "", "")
-	asked.Resource, asked.Name, asked.Subresource = parts[0], parts[1], parts[2]
-
-	asked.Verb = strings.ToLower(r.Method)
-	switch {
-	case r.Method == http.MethodPost:
-		asked.Verb = "create"
-	case r.Method == http.MethodPut:
-		asked.Verb = "update"
-	case r.Method == http.MethodGet && asked.Name == "":
-		asked.Verb = "list"
-	case r.Method == http.MethodDelete && asked.Name == "":
-		asked.Verb = "deletecollection"
-	}
-
-	return asked
-}
-
 // deny answers a request that is forbidden, or the access review of one, and reports whether it has done so.
 func (c *Cluster) deny(w http.ResponseWriter, r *http.Request) bool {
 	c.mu.Lock()
@@ -93,7 +58,7 @@ func (c *Cluster) deny(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 
-	asked := parseRequest(r)
+	asked := accesstest.AccessOf(r)
 	if asked.Resource == "selfsubjectaccessreviews" {
 		return denyInReview(w, r, forbids)
 	}

@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/testing/accesstest"
 )
 
 // Client returns a real client of the cluster, without a rate limit.
@@ -418,7 +419,7 @@ func (c *Cluster) listOwners(r *http.Request, kind Kind) any {
 }
 
 func (c *Cluster) getOwner(r *http.Request, kind Kind) any {
-	asked := parseRequest(r)
+	asked := accesstest.AccessOf(r)
 
 	for _, w := range c.workloads {
 		for _, o := range w.objects(kind) {
