@@ -1,5 +1,5 @@
-// Package health evaluates Nodes and pods by the rules of kOps's cluster validation (v1.36.2:pkg/validation), and of its drains. It is
-// pure.
+// Package health answers the questions about one Node or pod: whether it passes kOps's cluster validation (v1.36.2:pkg/validation),
+// whether a pod is ready, and which workload it belongs to. It is pure.
 package health
 
 import (
@@ -48,11 +48,10 @@ func (f Failure) String() string { return f.Subject + " " + f.Reason }
 
 // PodFailure returns why a pod fails validation; false if it passes. Only critical pods can fail.
 func PodFailure(p *corev1.Pod) (Failure, bool) {
-	priority := p.Spec.PriorityClassName
-	if priority != clusterCritical && priority != nodeCritical || p.Status.Phase == corev1.PodSucceeded {
+	if !IsCritical(p) || p.Status.Phase == corev1.PodSucceeded {
 		return Failure{}, false
 	}
-	f := Failure{Subject: fmt.Sprintf("%s pod %s/%s", priority, p.Namespace, p.Name)}
+	f := Failure{Subject: fmt.Sprintf("%s pod %s/%s", p.Spec.PriorityClassName, p.Namespace, p.Name)}
 	var notReady []string
 	for _, c := range p.Status.ContainerStatuses {
 		switch {
@@ -82,15 +81,13 @@ func PodFailure(p *corev1.Pod) (Failure, bool) {
 // BelongsToNode reports whether a pod's failure is its node's rather than the whole cluster's. Beside the node-critical
 // pods, these are the ones that cannot move: those of DaemonSets, and static pods.
 func BelongsToNode(p *corev1.Pod) bool {
-	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
 	owner := metav1.GetControllerOf(p)
-	return p.Spec.NodeName != "" && (p.Spec.PriorityClassName == nodeCritical || static || owner != nil && owner.Kind == "DaemonSet")
+	return p.Spec.NodeName != "" && (p.Spec.PriorityClassName == nodeCritical || IsStatic(p) || owner != nil && owner.Kind == "DaemonSet")
 }
 
 // IsEvictable reports whether a drain evicts a pod. It leaves static pods, which only the kubelet
 // can stop, and those of DaemonSets, which would be recreated at once.
 func IsEvictable(p *corev1.Pod) bool {
-	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
 	c := metav1.GetControllerOf(p)
-	return !static && (c == nil || c.Kind != "DaemonSet")
+	return !IsStatic(p) && (c == nil || c.Kind != "DaemonSet")
 }

@@ -11,8 +11,20 @@ import (
 type Workload struct {
 	Name   string `json:"name"` // such as "Deployment shop/web"
 	Reason string `json:"reason"`
+	// Pods is set for a workload that has stopped a run. Reason then is only the reason, and does not repeat these numbers.
+	Pods *Pods `json:"pods,omitempty"`
+	// Advice says what the operator can do about it, in whole sentences. Command does that; empty if there is no such command.
+	Advice  string   `json:"advice,omitempty"`
+	Command []string `json:"kubectlArgs,omitempty"`
 	// IgnorePods are the values of --ignore-pod with which a stopped run goes on without it.
 	IgnorePods []string `json:"ignorePods,omitempty"`
+}
+
+// Pods counts the pods of a workload.
+type Pods struct {
+	// Ready is how many are ready now, and Wanted how many would be without the run.
+	Ready  int `json:"ready"`
+	Wanted int `json:"wanted"`
 }
 
 // Comparison says how many of the workloads that ran before a run have as many ready pods as they had then, or as they still want.
