@@ -7,7 +7,7 @@ import (
 )
 
 var (
-	allReleases  = []string{"4a151cb", "6817821", "b1a2529", "16d3eb5", "02d3878", "1bef375"}
+	allReleases  = []string{"4a151cb", "6817821", "b1a2529", "16d3eb5", "02d3878", "1bef375", "a9bfe0d"}
 	since6817821 = allReleases[1:]
 	sinceB1a2529 = allReleases[2:]
 
@@ -19,6 +19,7 @@ var (
 	withClassicPlans = allReleases[4:5]
 	withFinishedRun  = allReleases[3:5]
 	withRollback     = allReleases[5:6]
+	withWorkloads    = allReleases[6:7]
 	withLabs         = allReleases[:3]
 	withFleets       = allReleases[1:3]
 	withTerraform    = allReleases[2:3]
@@ -65,6 +66,13 @@ var checks = []struct {
 	{"remembered kOps binaries", withRollback, []string{migrateStore, "cache"}, checkRememberedKops},
 	{"trial", withRollback, trialFiles, checkTrial},
 	{"printed commands", withRollback, []string{afterRollback + "/rollback.txt", "trial/stderr.txt"}, checkPrintedCommands},
+	{"run that a workload has stopped", withWorkloads, workloadRunFiles, checkRunStoppedByWorkload},
+	{"workloads before a run", withWorkloads, []string{workloadRun + "/census.json"}, checkCensus},
+	{"saved edits", withWorkloads, []string{migrateStore, "run-migrate/saved-edits-*"}, checkSavedEdits},
+	{"dry run of a rollback", withWorkloads, []string{atApproval + "/rollback-dry-run.json"}, checkRollbackDryRun},
+	{"refused dry runs", withWorkloads, []string{"dry-run"}, checkRefusedDryRuns},
+	{"previews that were shown", withWorkloads, []string{workloadRun + "/shown.json", atApproval + "/store/*/backups/muster/runs/*/shown.json"}, checkShown},
+	{"Kubernetes roles", withWorkloads, []string{"roles"}, checkOperatorRoles},
 	{"muster terraform", withTerraform, []string{"terraform"}, checkTerraformCommands},
 	{"status of a lab", withTerraform, []string{"lab-status.json"}, checkLabStatus},
 	{"signed report", withLabs, []string{"report.html", "report.html.sig", "sign.pub"}, checkSignedReport},

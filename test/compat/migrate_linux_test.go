@@ -167,10 +167,7 @@ func checkRollbackDryRun(w *workdir) {
 	file := w.files[0]
 	today, err := json.Marshal(decode[struct {
 		reconcile.Preview
-		Minutes  int    `json:"minutes"`
-		Replaces int    `json:"replaces"`
-		Ready    bool   `json:"ready"`
-		Verdict  string `json:"verdict"`
+		dryRunSummary
 	}](w, w.read(file)))
 	w.must(err)
 	w.keepsValues(file, string(today))
