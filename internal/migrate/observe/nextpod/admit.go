@@ -1,0 +1,150 @@
+package nextpod
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// An Admission says whether a pod could be created today. The zero value means that it could.
+type Admission struct {
+	// Refusal is the API server's reason against the pod, or against an object that it names.
+	Refusal string
+	// Temporary is true if the API server could not decide, for example because a webhook does not answer.
+	Temporary bool
+	// QuotaIsFull means that the pod fits its ResourceQuota only when its predecessor is gone.
+	QuotaIsFull bool
+	// Denied is the error of a request that the user may not make, so that a part of the answer is unknown.
+	Denied error
+	// Unsupported is the error of a webhook that refuses all dry runs.
+	Unsupported error
+}
+
+// Admit asks whether a pod could be created today. It fails only if the API server gives no answer.
+func (r *Reader) Admit(ctx context.Context, p *corev1.Pod) (Admission, error) {
+	admission, err := r.dryRun(ctx, p, "")
+	if err != nil {
+		return Admission{}, err
+	}
+
+	// A policy may keep people from creating pods, and let controllers do so. An administrator may ask in a controller's name.
+	controller := controllerUsers[kindOfController(p)]
+	isPolicy := strings.Contains(admission.Refusal, "denied") && !admission.Temporary
+	if isPolicy && controller != "" {
+		second, err := r.dryRun(ctx, p, "system:serviceaccount:kube-system:"+controller)
+		if err == nil && second.Denied == nil {
+			admission = second
+		}
+	}
+	if admission.Refusal != "" {
+		return admission, nil
+	}
+
+	for _, object := range objectsOf(p) {
+		err := r.find(ctx, p.Namespace, object)
+		switch {
+		case apierrors.IsNotFound(err):
+			admission.Refusal = err.Error()
+			return admission, nil
+		case IsDenied(err) && admission.Denied == nil:
+			admission.Denied = err
+		case err != nil && !IsDenied(err):
+			return Admission{}, fmt.Errorf("look for %s %s/%s: %w", object.resource, p.Namespace, object.name, err)
+		}
+	}
+
+	return admission, nil
+}
+
+// controllerUsers are the ServiceAccounts with which the controller manager creates pods.
+var controllerUsers = map[string]string{
+	"DaemonSet": "daemon-set-controller", "Job": "job-controller", "ReplicaSet": "replicaset-controller",
+	"ReplicationController": "replication-controller", "StatefulSet": "statefulset-controller",
+}
+
+func kindOfController(p *corev1.Pod) string {
+	controller := metav1.GetControllerOfNoCopy(p)
+	if controller == nil {
+		return ""
+	}
+
+	return controller.Kind
+}
+
+// dryRun sends a pod through admission, as another user unless that is empty.
+func (r *Reader) dryRun(ctx context.Context, p *corev1.Pod, user string) (Admission, error) {
+	body, err := json.Marshal(p)
+	if err != nil {
+		return Admission{}, err
+	}
+
+	request := r.api.Post().AbsPath("/api/v1/namespaces", p.Namespace, "pods").Param("dryRun", metav1.DryRunAll).Body(body).
+		SetHeader("Content-Type", "application/json").SetHeader("Accept", "application/json")
+	if user != "" {
+		request.SetHeader("Impersonate-User", user)
+	}
+
+	// Admission comes before the storage, so a name that is taken shows that the pod has passed.
+	err = decode(ctx, request, &struct{}{})
+	switch {
+	case err == nil, apierrors.IsAlreadyExists(err):
+		return Admission{}, nil
+	case IsDenied(err):
+		return Admission{Denied: err}, nil
+	case strings.Contains(err.Error(), "does not support dry run"):
+		return Admission{Unsupported: err}, nil
+	case IsFullQuota(err.Error()):
+		return Admission{QuotaIsFull: true}, nil
+	case strings.Contains(err.Error(), "failed calling webhook"):
+		return Admission{Refusal: err.Error(), Temporary: true}, nil
+	case IsRefusal(err):
+		return Admission{Refusal: err.Error()}, nil
+	}
+
+	return Admission{}, fmt.Errorf("try a pod in namespace %s: %w", p.Namespace, err)
+}
+
+// IsRefusal reports whether the API server has judged a request, and would refuse it again.
+func IsRefusal(err error) bool {
+	isByWebhook := err != nil && strings.Contains(err.Error(), "denied the request") // with any status code that the webhook likes
+	return isByWebhook || apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
+}
+
+// quotaRefusal matches the message of k8s.io/apiserver, pkg/admission/plugin/resourcequota/controller.go.
+var quotaRefusal = regexp.MustCompile(`exceeded quota: .*, used: (\S+), limited: (\S+)`)
+
+// IsFullQuota reports whether a message refuses a pod only because of a quota, which would have room without a pod like it. A quota that
+// has been lowered below what is used has none even then.
+func IsFullQuota(message string) bool {
+	match := quotaRefusal.FindStringSubmatch(message)
+	if match == nil {
+		return false
+	}
+
+	limits := parseQuantities(match[2])
+	for name, used := range parseQuantities(match[1]) {
+		if used.Cmp(limits[name]) > 0 {
+			return false
+		}
+	}
+
+	return true
+}
+
+// parseQuantities reads a list such as "limits.cpu=2,pods=10".
+func parseQuantities(text string) map[string]resource.Quantity {
+	all := map[string]resource.Quantity{}
+	for item := range strings.SplitSeq(text, ",") {
+		name, value, _ := strings.Cut(item, "=")
+		all[name], _ = resource.ParseQuantity(value) // the API server has printed it
+	}
+
+	return all
+}

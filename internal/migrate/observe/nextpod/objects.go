@@ -1,0 +1,87 @@
+package nextpod
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// A namedObject is in the namespace of the pod that names it.
+type namedObject struct{ resource, name string }
+
+const (
+	configMaps = "configmaps"
+	secrets    = "secrets"
+	claims     = "persistentvolumeclaims"
+)
+
+// find returns an error unless an object exists. It asks for a table without the object, so the answer has none of its values.
+func (r *Reader) find(ctx context.Context, namespace string, object namedObject) error {
+	request := r.get("/api/v1/namespaces", namespace, object.resource, object.name).
+		SetHeader("Accept", "application/json;as=Table;g=meta.k8s.io;v=v1").Param("includeObject", string(metav1.IncludeNone))
+
+	return decode(ctx, request, &struct{}{})
+}
+
+// objectsOf returns the objects without which a pod does not start. A missing pull secret is no such object: the kubelet tries without it.
+func objectsOf(p *corev1.Pod) (all []namedObject) {
+	add := func(resource, name string, optional *bool) {
+		object := namedObject{resource, name}
+		isOptional := optional != nil && *optional
+		if !isOptional && name != "" && !slices.Contains(all, object) {
+			all = append(all, object)
+		}
+	}
+
+	for _, v := range p.Spec.Volumes {
+		switch {
+		case v.ConfigMap != nil:
+			add(configMaps, v.ConfigMap.Name, v.ConfigMap.Optional)
+		case v.Secret != nil:
+			add(secrets, v.Secret.SecretName, v.Secret.Optional)
+		case v.PersistentVolumeClaim != nil:
+			add(claims, v.PersistentVolumeClaim.ClaimName, nil)
+		case v.Projected != nil:
+			for _, source := range v.Projected.Sources {
+				if source.ConfigMap != nil {
+					add(configMaps, source.ConfigMap.Name, source.ConfigMap.Optional)
+				}
+				if source.Secret != nil {
+					add(secrets, source.Secret.Name, source.Secret.Optional)
+				}
+			}
+		}
+	}
+
+	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
+		for _, source := range c.EnvFrom {
+			if source.ConfigMapRef != nil {
+				add(configMaps, source.ConfigMapRef.Name, source.ConfigMapRef.Optional)
+			}
+			if source.SecretRef != nil {
+				add(secrets, source.SecretRef.Name, source.SecretRef.Optional)
+			}
+		}
+
+		for _, variable := range c.Env {
+			source := variable.ValueFrom
+			if source != nil && source.ConfigMapKeyRef != nil {
+				add(configMaps, source.ConfigMapKeyRef.Name, source.ConfigMapKeyRef.Optional)
+			}
+			if source != nil && source.SecretKeyRef != nil {
+				add(secrets, source.SecretKeyRef.Name, source.SecretKeyRef.Optional)
+			}
+		}
+	}
+
+	// The Secrets Store CSI driver keeps a Secret only while a pod mounts its volume, which a CronJob does not between its runs.
+	for _, v := range p.Spec.Volumes {
+		if v.CSI != nil {
+			return slices.DeleteFunc(all, func(object namedObject) bool { return object.resource == secrets })
+		}
+	}
+
+	return all
+}

@@ -1,0 +1,134 @@
+package nextpod
+
+import (
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
+)
+
+// A Place says on which nodes a trial may run. The scheduler chooses among them by the pod's own selectors and tolerations. The zero value
+// is any node, including a cordoned one.
+type Place struct {
+	// NewNodes are the only nodes that it may use.
+	NewNodes []string
+	// NotOn is the only node that it may not use.
+	NotOn string
+}
+
+// trialLifetime ends the trial of a process that was killed.
+const trialLifetime = time.Hour
+
+// Trial returns a pod that needs all that next needs until its programs start: its images, its volumes, and the sources of its variables.
+// Each container has a command that no image has, so nothing runs. The pod has none of the application's labels, so no Service or
+// controller selects it. It mounts no claim, and has no priority with which it could displace another pod.
+func Trial(next *corev1.Pod, name string, place Place) *corev1.Pod {
+	p := &corev1.Pod{Spec: *next.Spec.DeepCopy()}
+	p.Namespace, p.Name = next.Namespace, name
+	p.Labels = map[string]string{health.LabelTrial: "true", "app.kubernetes.io/managed-by": "muster"}
+
+	spec := &p.Spec
+	spec.RestartPolicy, spec.TerminationGracePeriodSeconds = corev1.RestartPolicyNever, new(int64(0))
+	spec.ActiveDeadlineSeconds = new(int64(trialLifetime.Seconds()))
+	spec.Hostname, spec.Subdomain, spec.PriorityClassName, spec.SchedulerName = "", "", "", ""
+	spec.ReadinessGates, spec.SchedulingGates, spec.ResourceClaims, spec.TopologySpreadConstraints = nil, nil, nil, nil
+
+	// An init container that fails would keep the kubelet from trying the others.
+	spec.Containers, spec.InitContainers = slices.Concat(spec.InitContainers, spec.Containers), nil
+	for n, c := range spec.Containers {
+		spec.Containers[n] = disarm(c, place)
+	}
+
+	for n, v := range spec.Volumes {
+		if !canBeMountedTwice(v) {
+			spec.Volumes[n].VolumeSource = corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
+		}
+	}
+
+	place.restrict(spec)
+	return p
+}
+
+// WithoutResources returns a trial that needs no room on its node. A quota or a LimitRange may refuse that.
+func WithoutResources(trial *corev1.Pod) *corev1.Pod {
+	p := trial.DeepCopy()
+	p.Spec.Resources = nil
+	for n := range p.Spec.Containers {
+		p.Spec.Containers[n].Resources = corev1.ResourceRequirements{}
+	}
+
+	return p
+}
+
+// disarm returns a container that the kubelet prepares like c, and that cannot start.
+func disarm(c corev1.Container, place Place) corev1.Container {
+	trial := corev1.Container{
+		Name: c.Name, Image: c.Image, ImagePullPolicy: c.ImagePullPolicy, Command: []string{"/muster-only-tries-this-pod"},
+		Env: c.Env, EnvFrom: c.EnvFrom, VolumeMounts: c.VolumeMounts, SecurityContext: c.SecurityContext,
+		Resources: corev1.ResourceRequirements{Requests: c.Resources.Requests, Limits: c.Resources.Limits},
+	}
+
+	// An old node may have the image, so only the registry can say whether a new one would get it.
+	if len(place.NewNodes) == 0 && c.ImagePullPolicy != corev1.PullNever {
+		trial.ImagePullPolicy = corev1.PullAlways
+	}
+
+	// Such a path may be made of the labels that a trial lacks.
+	for n := range trial.VolumeMounts {
+		trial.VolumeMounts[n].SubPathExpr = ""
+	}
+
+	return trial
+}
+
+// canBeMountedTwice reports whether a volume is no claim and no disk, so that a second pod does not disturb the first.
+func canBeMountedTwice(v corev1.Volume) bool {
+	isFromAPI := v.ConfigMap != nil || v.Secret != nil || v.Projected != nil || v.DownwardAPI != nil
+	isFromNode := v.HostPath != nil || v.Image != nil || v.CSI != nil || v.NFS != nil
+
+	return isFromAPI || isFromNode
+}
+
+// restrict keeps a pod's required node affinity, adds the place to it, and drops all affinity to other pods.
+func (place Place) restrict(spec *corev1.PodSpec) {
+	terms := []corev1.NodeSelectorTerm{{}}
+	if a := spec.Affinity; a != nil && a.NodeAffinity != nil && a.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution != nil {
+		terms = a.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
+	}
+
+	// The API server allows only one value in each requirement on a field.
+	var choices []corev1.NodeSelectorRequirement
+	for _, node := range place.NewNodes {
+		choices = append(choices, corev1.NodeSelectorRequirement{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpIn, Values: []string{node}})
+	}
+	if place.NotOn != "" {
+		choices = append(choices, corev1.NodeSelectorRequirement{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpNotIn, Values: []string{place.NotOn}})
+	}
+
+	var required []corev1.NodeSelectorTerm
+	for _, term := range terms {
+		for _, choice := range choices {
+			fields := append(slices.Clone(term.MatchFields), choice)
+			required = append(required, corev1.NodeSelectorTerm{MatchExpressions: term.MatchExpressions, MatchFields: fields})
+		}
+
+		isEmpty := len(term.MatchExpressions)+len(term.MatchFields) == 0
+		if len(choices) == 0 && !isEmpty {
+			required = append(required, term)
+		}
+	}
+
+	spec.Affinity = nil
+	if len(required) > 0 {
+		selector := &corev1.NodeSelector{NodeSelectorTerms: required}
+		spec.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: selector}}
+	}
+
+	if len(choices) == 0 {
+		cordon := corev1.Toleration{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}
+		spec.Tolerations = append(spec.Tolerations, cordon)
+	}
+}
