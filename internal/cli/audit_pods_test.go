@@ -16,7 +16,7 @@ import (
 
 // Pods are audited if a kubeconfig is given. A denied read fails the audit, and is listed.
 func TestAuditReadsPodsThroughTheAPI(t *testing.T) {
-	const pod = `{"metadata": {"name": "agent-1", "namespace": "mon", "ownerReferences": [{"kind": "DaemonSet", "name": "agent"}]},
+	const pod = `{"metadata": {"name": "agent-1", "namespace": "mon", "ownerReferences": [{"controller": true, "kind": "DaemonSet", "name": "agent"}]},
 		"spec": {"hostNetwork": true, "containers": [{"args": ["https://api.internal.atlas.k8s.local"]}]}}`
 	dir := storeWith(t, "atlas.k8s.local", map[string]string{
 		"config":                        "apiVersion: kops.k8s.io/v1alpha2\nkind: Cluster\nmetadata: {name: atlas.k8s.local}\nspec:\n  cloudProvider: aws\n  subnets: [{name: a, cidr: 10.9.0.0/20, zone: us-east-1a, type: Public}]\n",

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/audit/workload"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/observe/dependents"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/etcdpin"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
@@ -40,7 +40,7 @@ func (o *reconcileOptions) findGossipLeftovers(ctx context.Context, r reconcile.
 	api, err := kube.Open(o.api(ctx))
 	if err == nil {
 		defer api.Close()
-		l.Found, err = workload.Leftovers(ctx, api)
+		l.Found, err = dependents.Leftovers(ctx, api)
 	}
 	if err != nil {
 		l.Unknown = humanize.Line(err.Error())

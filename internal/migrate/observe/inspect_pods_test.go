@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
@@ -98,6 +99,9 @@ func TestPodsThatNothingCreatesAgainAreNamed(t *testing.T) {
 		finished, kubetest.StaticPod("kube-proxy", "i-nodes"), kubetest.RunningPod("shop", "web-0", "i-nodes", "web", nil),
 		kubetest.RunningPod("kube-system", "muster-pull-probe", "i-nodes", "", nil), kubetest.RunningPod("shop", "elsewhere", "virtual", "", nil),
 	}
+	released := kubetest.RunningPod("shop", "web-5d8f-x7k2p", "i-nodes", "", map[string]string{health.LabelReleased: "5d8f"})
+	released.Annotations = map[string]string{health.LabelReleased: `{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-5d8f"}`}
+	l.pods = append(l.pods, released, kubetest.RunningPod("shop", "muster-trial-0123456789", "i-nodes", "", map[string]string{health.LabelTrial: "true"}))
 	wantShown(t, l.inspected(t, l), "MU760")
 
 	l.pods = append(l.pods, kubetest.RunningPod("shop", "debug", "i-nodes", "", nil))

@@ -9,12 +9,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/audit/probe"
-	"github.com/muster-dev/muster/internal/audit/workload"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/dependents"
 	"github.com/muster-dev/muster/internal/migrate/observe/preflight"
 	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/shell"
@@ -161,15 +161,15 @@ func inspectWithAPI(ctx context.Context, seen *observe.Cluster, config kube.Conf
 const workloadsTimeout = time.Minute
 
 // readWorkloads reads the pods that depend on gossip and, in DNS mode None, what is left of gossip. A failure is a gap.
-func readWorkloads(ctx context.Context, api workload.API, spec *cluster.Cluster) *audit.Workloads {
+func readWorkloads(ctx context.Context, api dependents.API, spec *cluster.Cluster) *audit.Workloads {
 	ctx, cancel := context.WithTimeout(ctx, workloadsTimeout)
 	defer cancel()
-	found, err := workload.Read(ctx, api, spec.Name)
+	found, err := dependents.Read(ctx, api, spec.Name)
 	if err != nil {
 		return &audit.Workloads{Gaps: []cloud.Gap{{What: audit.GapPods, Why: err.Error()}}}
 	}
 	if spec.UsesNoneDNS() {
-		if found.Leftovers, err = workload.Leftovers(ctx, api); err != nil {
+		if found.Leftovers, err = dependents.Leftovers(ctx, api); err != nil {
 			found.Gaps = append(found.Gaps, cloud.Gap{What: "leftovers of gossip", Why: humanize.Line(err.Error())})
 		}
 	}

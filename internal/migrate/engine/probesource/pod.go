@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 )
 
@@ -64,7 +65,7 @@ func (w *Workers) ensurePod(ctx context.Context, node string) error {
 		return err
 	case err != nil:
 		return err
-	case existing.Status.Phase == corev1.PodFailed || existing.Status.Phase == corev1.PodSucceeded:
+	case health.IsFinished(existing):
 		now := int64(0)
 		err = pods.Delete(ctx, existing.Name, metav1.DeleteOptions{GracePeriodSeconds: &now})
 		if err == nil {

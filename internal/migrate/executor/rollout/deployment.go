@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
 // revisionAnnotation has the same value on a Deployment and on its current ReplicaSet.
@@ -76,12 +77,12 @@ func blockingReplicaSet(d appsv1.Deployment, sets []appsv1.ReplicaSet, pods []co
 			continue
 		}
 		own := slices.DeleteFunc(slices.Clone(pods), func(p corev1.Pod) bool {
-			return !metav1.IsControlledBy(&p, &set) || p.Status.Phase == corev1.PodFailed || p.Status.Phase == corev1.PodSucceeded
+			return !metav1.IsControlledBy(&p, &set) || health.IsFinished(&p)
 		})
 		switch isCurrent := set.Annotations[revisionAnnotation] == d.Annotations[revisionAnnotation]; {
 		case len(own) != int(*set.Spec.Replicas), slices.ContainsFunc(own, func(p corev1.Pod) bool { return p.DeletionTimestamp != nil }):
 			return nil
-		case isCurrent && slices.ContainsFunc(own, func(p corev1.Pod) bool { return !isReady(p) && !isKeptOutByPods(p) }):
+		case isCurrent && slices.ContainsFunc(own, func(p corev1.Pod) bool { return !health.IsReady(&p) && !isKeptOutByPods(p) }):
 			return nil
 		case isCurrent:
 			blocked = slices.ContainsFunc(own, isKeptOutByPods)
@@ -94,10 +95,6 @@ func blockingReplicaSet(d appsv1.Deployment, sets []appsv1.ReplicaSet, pods []co
 		return nil
 	}
 	return old
-}
-
-func isReady(p corev1.Pod) bool {
-	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue })
 }
 
 // keptOutByPods matches the reasons for which the scheduler rejects a node because of other pods (Kubernetes 1.34,

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/addons"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
 // A MarkedNode is marked for replacement by add-ons that were changed and changed back. Such a change restarts no pod of Cilium, for example.
@@ -49,7 +50,7 @@ func (a Addons) Unmark(ctx context.Context, node string) error {
 // HasSuccessor reports whether, among the pods of a node, a DaemonSet's deleted pod has a successor that is ready.
 func HasSuccessor(deleted corev1.Pod, pods []corev1.Pod) bool {
 	return slices.ContainsFunc(pods, func(p corev1.Pod) bool {
-		return p.UID != deleted.UID && reflect.DeepEqual(p.OwnerReferences, deleted.OwnerReferences) && isReady(p)
+		return p.UID != deleted.UID && reflect.DeepEqual(p.OwnerReferences, deleted.OwnerReferences) && health.IsReady(&p)
 	})
 }
 

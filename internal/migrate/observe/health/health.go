@@ -48,7 +48,7 @@ func (f Failure) String() string { return f.Subject + " " + f.Reason }
 
 // PodFailure returns why a pod fails validation; false if it passes. Only critical pods can fail.
 func PodFailure(p *corev1.Pod) (Failure, bool) {
-	if !IsCritical(p) || p.Status.Phase == corev1.PodSucceeded {
+	if !IsCritical(p) || IsTrial(p) || p.Status.Phase == corev1.PodSucceeded {
 		return Failure{}, false
 	}
 	f := Failure{Subject: fmt.Sprintf("%s pod %s/%s", p.Spec.PriorityClassName, p.Namespace, p.Name)}

@@ -116,8 +116,11 @@ func IsStatic(p *corev1.Pod) bool {
 // IsMusters reports whether a pod is one of Muster's own, which it creates again where it needs them.
 func IsMusters(p *corev1.Pod) bool {
 	isProbe := p.Namespace == metav1.NamespaceSystem && strings.HasPrefix(p.Name, "muster-")
-	return isProbe || p.Labels[LabelTrial] != ""
+	return isProbe || IsTrial(p)
 }
+
+// IsTrial reports whether Muster has created a pod only to try whether a node could start a workload's pod.
+func IsTrial(p *corev1.Pod) bool { return p.Labels[LabelTrial] != "" }
 
 // IsDNSController reports whether a pod is kOps's dns-controller, which cannot work without gossip, and has a check of its own.
 func IsDNSController(p *corev1.Pod) bool {

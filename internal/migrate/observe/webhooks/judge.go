@@ -27,7 +27,7 @@ type Cluster struct {
 	Pods []Pod
 }
 
-// Pod is what is needed of a pod.
+// Pod is what is known about a pod, or about one that a new node will need.
 type Pod struct {
 	Namespace string
 	// Workload is the name of the pod's Deployment or other controller, or else its own.

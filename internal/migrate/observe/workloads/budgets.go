@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -14,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
 // budgetIndex matches pods to PodDisruptionBudgets as the eviction API does (Kubernetes, pkg/registry/core/pod/storage/eviction.go).
@@ -53,11 +53,10 @@ func summarizeBudget(b policyv1.PodDisruptionBudget) audit.Budget {
 	return s
 }
 
-// customOwner returns the kind and name of an owner that is a custom resource; empty if there is none. The built-in workload
-// APIs have no dot in their group.
+// customOwner returns the kind and name of an owner that is a custom resource; empty if there is none.
 func customOwner(owners []metav1.OwnerReference) string {
 	for _, o := range owners {
-		if strings.Contains(o.APIVersion, ".") {
+		if (health.Ref{APIVersion: o.APIVersion}).IsCustom() {
 			return o.Kind + " " + o.Name
 		}
 	}
@@ -66,7 +65,7 @@ func customOwner(owners []metav1.OwnerReference) string {
 
 // recordPod records a pod that a drain would evict from a node of the given role.
 func (x budgetIndex) recordPod(p *corev1.Pod, role cluster.Role) {
-	if phase := p.Status.Phase; p.DeletionTimestamp != nil || phase == corev1.PodPending || phase == corev1.PodSucceeded || phase == corev1.PodFailed {
+	if !health.IsLive(p) || p.Status.Phase == corev1.PodPending {
 		return // evicted whatever its budget says
 	}
 	var matches []*indexedBudget
@@ -92,9 +91,7 @@ func (x budgetIndex) recordPod(p *corev1.Pod, role cluster.Role) {
 
 func (b *indexedBudget) allowsEviction(p *corev1.Pod) bool {
 	status, policy := b.object.Status, b.object.Spec.UnhealthyPodEvictionPolicy
-	ready := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-	})
+	ready := health.IsReady(p)
 	switch {
 	case !ready && policy != nil && *policy == policyv1.AlwaysAllow:
 		return true
@@ -105,9 +102,9 @@ func (b *indexedBudget) allowsEviction(p *corev1.Pod) bool {
 }
 
 // keepsOneOf reports whether a budget that covers a pod requires at least one healthy pod.
-func (x budgetIndex) keepsOneOf(p podSummary) bool {
-	for _, b := range x[p.Metadata.Namespace] {
-		if b.summary.Desired > 0 && b.selector.Matches(labels.Set(p.Metadata.Labels)) {
+func (x budgetIndex) keepsOneOf(p *corev1.Pod) bool {
+	for _, b := range x[p.Namespace] {
+		if b.summary.Desired > 0 && b.selector.Matches(labels.Set(p.Labels)) {
 			return true
 		}
 	}

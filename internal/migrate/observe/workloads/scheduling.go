@@ -10,8 +10,12 @@ import (
 )
 
 // requiredTerms returns the terms of the pod's required node affinity, of which a node has to match one; none if it has no such affinity.
-func (s podSummary) requiredTerms() []corev1.NodeSelectorTerm {
-	affinity := s.Spec.Affinity.NodeAffinity
+func requiredTerms(p *corev1.Pod) []corev1.NodeSelectorTerm {
+	if p.Spec.Affinity == nil {
+		return nil
+	}
+
+	affinity := p.Spec.Affinity.NodeAffinity
 	if affinity == nil || affinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
 		return nil
 	}
@@ -20,9 +24,9 @@ func (s podSummary) requiredTerms() []corev1.NodeSelectorTerm {
 }
 
 // selectedKeys returns the keys of the labels that the pod asks a node to have. A key may occur more than once.
-func (s podSummary) selectedKeys() []string {
-	keys := slices.Collect(maps.Keys(s.Spec.NodeSelector))
-	for _, term := range s.requiredTerms() {
+func selectedKeys(p *corev1.Pod) []string {
+	keys := slices.Collect(maps.Keys(p.Spec.NodeSelector))
+	for _, term := range requiredTerms(p) {
 		for _, e := range term.MatchExpressions {
 			if e.Operator != corev1.NodeSelectorOpNotIn && e.Operator != corev1.NodeSelectorOpDoesNotExist {
 				keys = append(keys, e.Key)
@@ -34,14 +38,14 @@ func (s podSummary) selectedKeys() []string {
 }
 
 // selects reports whether a node passes the pod's nodeSelector and its required node affinity.
-func (s podSummary) selects(name string, labels map[string]string) bool {
-	for key, want := range s.Spec.NodeSelector {
+func selects(p *corev1.Pod, name string, labels map[string]string) bool {
+	for key, want := range p.Spec.NodeSelector {
 		if value, has := labels[key]; !has || value != want {
 			return false
 		}
 	}
 
-	terms := s.requiredTerms()
+	terms := requiredTerms(p)
 	for _, term := range terms {
 		isEmpty := len(term.MatchExpressions)+len(term.MatchFields) == 0 // such a term matches no node
 		if !isEmpty && meetsAll(term.MatchExpressions, labels) && meetsAll(term.MatchFields, map[string]string{metav1.ObjectNameField: name}) {
@@ -85,8 +89,8 @@ func meets(r corev1.NodeSelectorRequirement, values map[string]string) bool {
 }
 
 // hasNodeNameOfTemplate reports whether the pod was created with its nodeName. A binding by the scheduler leaves that field without a manager.
-func (s podSummary) hasNodeNameOfTemplate() bool {
-	for _, entry := range s.Metadata.ManagedFields {
+func hasNodeNameOfTemplate(p *corev1.Pod) bool {
+	for _, entry := range p.ManagedFields {
 		if entry.Manager == "kube-controller-manager" && parseManagedFields(entry).Spec.NodeName != nil {
 			return true
 		}

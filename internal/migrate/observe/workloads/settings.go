@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
 // settingIndex finds the labels, taints and names of nodes that pods rely on, and that new nodes would lack.
@@ -16,9 +17,9 @@ type settingIndex struct {
 	nodes  map[string]*nodeSettings
 	groups map[string][]*nodeSettings
 	// fitsElsewhere remembers for a pod's controller whether any new node would take its pods.
-	fitsElsewhere map[string]bool
+	fitsElsewhere map[health.Ref]bool
 	// pods are the tolerations of the pods that a drain evicts, by instance group and controller.
-	pods map[string]map[string][]corev1.Toleration
+	pods map[string]map[health.Ref][]corev1.Toleration
 	// users are the workloads that rely on each setting.
 	users map[settingID]map[string]bool
 }
@@ -29,8 +30,8 @@ func (id settingID) hasValue(value string) bool { return id.value == value || id
 
 func newSettingIndex(nodes nodesByInstance, groups map[string]cluster.Group, m audit.Manifest) *settingIndex {
 	x := &settingIndex{
-		nodes: map[string]*nodeSettings{}, groups: map[string][]*nodeSettings{}, fitsElsewhere: map[string]bool{},
-		pods: map[string]map[string][]corev1.Toleration{}, users: map[settingID]map[string]bool{},
+		nodes: map[string]*nodeSettings{}, groups: map[string][]*nodeSettings{}, fitsElsewhere: map[health.Ref]bool{},
+		pods: map[string]map[health.Ref][]corev1.Toleration{}, users: map[settingID]map[string]bool{},
 	}
 
 	specs := map[string]groupSpec{}
@@ -38,7 +39,7 @@ func newSettingIndex(nodes nodesByInstance, groups map[string]cluster.Group, m a
 		g := groups[name]
 		if _, known := specs[g.Name]; !known {
 			specs[g.Name] = groupSpec{Group: g, labels: m.NodeLabels(g.Name), taints: m.Taints(g.Name)}
-			x.pods[g.Name] = map[string][]corev1.Toleration{}
+			x.pods[g.Name] = map[health.Ref][]corev1.Toleration{}
 		}
 
 		n := newNodeSettings(nodes[name][0], specs[g.Name])
@@ -50,36 +51,35 @@ func newSettingIndex(nodes nodesByInstance, groups map[string]cluster.Group, m a
 }
 
 // recordPod records what a pod relies on. Nothing creates a pod without a controller again, wherever it could run.
-func (x *settingIndex) recordPod(p podSummary) {
+func (x *settingIndex) recordPod(p *corev1.Pod) {
 	n := x.nodes[p.Spec.NodeName]
-	kind, name := p.workload()
-	if n == nil || p.isOver() || p.isStatic() || kind == "Pod" {
+	owner, workload := health.OwnersOf(p)
+	if n == nil || !health.IsLive(p) || health.IsStatic(p) || workload.Is("Pod") {
 		return
 	}
 
-	workload := kind + " " + p.Metadata.Namespace + "/" + name
 	use := func(id settingID) {
 		id.group = n.group.Name
 		if x.users[id] == nil {
 			x.users[id] = map[string]bool{}
 		}
-		x.users[id][workload] = true
+		x.users[id][workload.String()] = true
 	}
 
 	for _, key := range x.neededLabels(p, n) {
 		use(settingID{kind: audit.NodeLabel, key: key, value: n.Labels[key]})
 	}
-	if kind == "DaemonSet" {
+	if workload.Kind == "DaemonSet" {
 		return
 	}
 
 	// Other controllers, such as those of storage systems, choose a node for each new pod.
-	hasTemplate := slices.Contains([]string{"Deployment", "ReplicaSet", "StatefulSet", "ReplicationController"}, kind)
+	hasTemplate := slices.Contains([]string{"Deployment", "ReplicaSet", "StatefulSet", "ReplicationController"}, owner.Kind)
 	if hasTemplate && isPinned(p, n) {
 		use(settingID{kind: audit.NodeName})
 	}
 
-	x.pods[n.group.Name][p.controllerKey()] = p.Spec.Tolerations
+	x.pods[n.group.Name][owner] = p.Spec.Tolerations
 	for _, taint := range n.addedTaints {
 		if toleratesByKey(p.Spec.Tolerations, taint) {
 			use(settingID{kind: audit.NodeTaint, key: taint.Key, value: taint.Value, effect: string(taint.Effect)})
@@ -88,50 +88,51 @@ func (x *settingIndex) recordPod(p podSummary) {
 }
 
 // neededLabels returns the keys of the labels without which a pod could not run on any new node. A DaemonSet has no other node to go to.
-func (x *settingIndex) neededLabels(p podSummary, n *nodeSettings) (keys []string) {
-	for _, key := range p.selectedKeys() {
+func (x *settingIndex) neededLabels(p *corev1.Pod, n *nodeSettings) (keys []string) {
+	for _, key := range selectedKeys(p) {
 		if _, isAdded := n.addedLabels[key]; isAdded {
 			keys = append(keys, key)
 		}
 	}
-	if len(keys) == 0 || !p.selects(n.Name, n.Labels) || p.selects(n.Name, n.nextLabels) {
+	if len(keys) == 0 || !selects(p, n.Name, n.Labels) || selects(p, n.Name, n.nextLabels) {
 		return nil
 	}
 
-	if kind, _ := p.workload(); kind != "DaemonSet" && x.fitsAnyNewNode(p) {
+	if health.IsEvictable(p) && x.fitsAnyNewNode(p) {
 		return nil
 	}
 
 	return keys
 }
 
-func (x *settingIndex) fitsAnyNewNode(p podSummary) bool {
-	fits, known := x.fitsElsewhere[p.controllerKey()]
+func (x *settingIndex) fitsAnyNewNode(p *corev1.Pod) bool {
+	owner, _ := health.OwnersOf(p)
+	fits, known := x.fitsElsewhere[owner]
 	if known {
 		return fits
 	}
 
 	for _, n := range x.nodes {
-		if p.selects("", n.nextLabels) && toleratesAll(p.Spec.Tolerations, n.nextTaints) {
+		if selects(p, "", n.nextLabels) && toleratesAll(p.Spec.Tolerations, n.nextTaints) {
 			fits = true
 			break
 		}
 	}
-	x.fitsElsewhere[p.controllerKey()] = fits
+	x.fitsElsewhere[owner] = fits
 
 	return fits
 }
 
 // isPinned reports whether a pod selects its node, and would not select the same node under another name.
-func isPinned(p podSummary, n *nodeSettings) bool {
-	if p.hasNodeNameOfTemplate() {
+func isPinned(p *corev1.Pod, n *nodeSettings) bool {
+	if hasNodeNameOfTemplate(p) {
 		return true
 	}
-	if p.Spec.Affinity.NodeAffinity == nil && p.Spec.NodeSelector[corev1.LabelHostname] == "" {
+	if len(requiredTerms(p)) == 0 && p.Spec.NodeSelector[corev1.LabelHostname] == "" {
 		return false
 	}
 
-	return p.selects(n.Name, n.Labels) && !p.selects("", n.renamedLabels)
+	return selects(p, n.Name, n.Labels) && !selects(p, "", n.renamedLabels)
 }
 
 // settings returns what the recorded pods rely on, sorted.

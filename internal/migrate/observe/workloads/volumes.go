@@ -38,13 +38,13 @@ func newVolumeIndex(nodes nodesByInstance, groups map[string]cluster.Group, o *c
 	return x
 }
 
-func (x *volumeIndex) recordPod(p podSummary) {
+func (x *volumeIndex) recordPod(p *corev1.Pod) {
 	for _, v := range p.Spec.Volumes {
 		switch {
 		case v.Ephemeral != nil: // Kubernetes documentation, "Ephemeral Volumes", PersistentVolumeClaim naming
-			x.ephemeral[p.Metadata.Namespace+"/"+p.Metadata.Name+"-"+v.Name] = true
+			x.ephemeral[p.Namespace+"/"+p.Name+"-"+v.Name] = true
 		case v.PersistentVolumeClaim != nil:
-			claim := p.Metadata.Namespace + "/" + v.PersistentVolumeClaim.ClaimName
+			claim := p.Namespace + "/" + v.PersistentVolumeClaim.ClaimName
 			x.users[claim] = append(x.users[claim], p.Spec.NodeName)
 		}
 	}

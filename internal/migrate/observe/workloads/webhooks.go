@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/observe/webhooks"
 )
 
@@ -53,7 +54,7 @@ func ReadWebhooks(ctx context.Context, api API, readSpec func(context.Context) (
 		return skipIfDenied(err)
 	}
 
-	err = eachObject(ctx, api, "/api/v1/pods", func(p podSummary) { x.recordPod(p, roles[p.Spec.NodeName], budgets) })
+	err = eachObject(ctx, api, "/api/v1/pods", func(p corev1.Pod) { x.recordPod(&p, roles[p.Spec.NodeName], budgets) })
 	if err != nil {
 		return skipIfDenied(err)
 	}
@@ -151,20 +152,16 @@ func (x *webhookIndex) readNamespaces(ctx context.Context, api API) error {
 }
 
 // recordPod records a pod. role is that of its node, or empty if the migration does not replace the node.
-func (x *webhookIndex) recordPod(p podSummary, role cluster.Role, budgets budgetIndex) {
-	if len(x.Configurations) == 0 || p.isOver() {
+func (x *webhookIndex) recordPod(p *corev1.Pod, role cluster.Role, budgets budgetIndex) {
+	if len(x.Configurations) == 0 || !health.IsLive(p) || health.IsTrial(p) {
 		return
 	}
 
-	kind, name := p.workload()
+	_, workload := health.OwnersOf(p)
 	pod := webhooks.Pod{
-		Namespace: p.Metadata.Namespace, Workload: name, Labels: p.Metadata.Labels, Node: p.Spec.NodeName, IP: p.Status.PodIP, Role: role,
-		HostNetwork: p.Spec.HostNetwork, Static: p.isStatic(), DaemonSet: kind == "DaemonSet", Budgeted: budgets.keepsOneOf(p),
-	}
-	for _, c := range p.Status.Conditions {
-		if c.Type == corev1.PodReady {
-			pod.Ready = c.Status == corev1.ConditionTrue
-		}
+		Namespace: p.Namespace, Workload: workload.Name, Labels: p.Labels, Node: p.Spec.NodeName, IP: p.Status.PodIP, Role: role,
+		Ready: health.IsReady(p), HostNetwork: p.Spec.HostNetwork, Static: health.IsStatic(p), DaemonSet: workload.Kind == "DaemonSet",
+		Budgeted: budgets.keepsOneOf(p),
 	}
 	for _, v := range p.Spec.Volumes {
 		if v.HostPath != nil && (strings.HasPrefix(v.HostPath.Path, "/etc/cni") || strings.HasPrefix(v.HostPath.Path, "/opt/cni")) {

@@ -66,13 +66,17 @@ func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) err
 
 	settings := newSettingIndex(nodes, groups, c.Features)
 	var bare []audit.PodName
-	err = eachObject(ctx, api, "/api/v1/pods", func(summary podSummary) {
-		volumes.recordPod(summary)
-		p := summary.toPod()
+	err = eachObject(ctx, api, "/api/v1/pods", func(pod corev1.Pod) {
+		p := &pod
+		if health.IsTrial(p) {
+			return
+		}
+
+		volumes.recordPod(p)
 		g, onInstance := groups[p.Spec.NodeName]
-		hooks.recordPod(summary, g.Role, budgets)
-		settings.recordPod(summary)
-		if onInstance && summary.isBare() {
+		hooks.recordPod(p, g.Role, budgets)
+		settings.recordPod(p)
+		if onInstance && isBare(p) {
 			bare = append(bare, audit.PodName{Namespace: p.Namespace, Name: p.Name})
 		}
 		if f, fails := podFailure(p, onInstance); fails {
@@ -106,7 +110,7 @@ func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) err
 // podFailure returns why a pod fails validation. Like a run, it ignores dns-controller and terminated instances' pods.
 func podFailure(p *corev1.Pod, onInstance bool) (reason string, fails bool) {
 	f, fails := health.PodFailure(p)
-	if p.Namespace == metav1.NamespaceSystem && p.Labels["k8s-app"] == "dns-controller" || health.BelongsToNode(p) && !onInstance {
+	if health.IsDNSController(p) || health.BelongsToNode(p) && !onInstance {
 		return "", false
 	}
 	return f.String(), fails

@@ -1,4 +1,4 @@
-package workload
+package dependents
 
 import (
 	"context"
@@ -6,21 +6,18 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// dnsAnnotations holds the annotations for which dns-controller publishes names.
-type dnsAnnotations struct {
-	Internal string `json:"dns.alpha.kubernetes.io/internal"`
-	External string `json:"dns.alpha.kubernetes.io/external"`
-}
-
-// publishedNames returns the names in the annotations, sorted, without those of the cluster named of, which a migration
-// keeps.
-func (a dnsAnnotations) publishedNames(of string) (names []string) {
-	for name := range strings.SplitSeq(a.Internal+","+a.External, ",") {
+// publishedNames returns the names that dns-controller publishes for an object, sorted, without those of the cluster named of, which a
+// migration keeps.
+func publishedNames(annotations map[string]string, of string) (names []string) {
+	const prefix = "dns.alpha.kubernetes.io/"
+	for name := range strings.SplitSeq(annotations[prefix+"internal"]+","+annotations[prefix+"external"], ",") {
 		if name = strings.TrimSpace(name); name != "" && !cluster.OwnsName(of, name) {
 			names = append(names, name)
 		}
@@ -37,20 +34,14 @@ func listAnnotatedServices(ctx context.Context, api API, of string) (found []aud
 			Metadata struct {
 				Continue string `json:"continue"`
 			} `json:"metadata"`
-			Items []struct {
-				Metadata struct {
-					Name        string         `json:"name"`
-					Namespace   string         `json:"namespace"`
-					Annotations dnsAnnotations `json:"annotations"`
-				} `json:"metadata"`
-			} `json:"items"`
+			Items []metav1.PartialObjectMetadata `json:"items"`
 		}
 		if err := api.Get(ctx, "api/v1/services", query, maxPage, &page); err != nil {
 			return found, []cloud.Gap{{What: audit.GapServices, Why: err.Error()}}
 		}
 		for _, s := range page.Items {
-			if names := s.Metadata.Annotations.publishedNames(of); len(names) > 0 {
-				found = append(found, audit.Workload{Namespace: s.Metadata.Namespace, Owner: "Service " + s.Metadata.Name, Published: names})
+			if names := publishedNames(s.Annotations, of); len(names) > 0 {
+				found = append(found, audit.Workload{Namespace: s.Namespace, Owner: "Service " + s.Name, Published: names})
 			}
 		}
 		if page.Metadata.Continue == "" {

@@ -1,4 +1,4 @@
-// Package workload reads from a cluster's API which pods depend on the nodes' hosts
+// Package dependents reads from a cluster's API which pods depend on the nodes' hosts
 // files or on protokube: pods in the host network with a copy of /etc/hosts that use
 // the cluster's own names, pods that mention protokube, and pods and Services for which
 // dns-controller publishes names.
@@ -8,11 +8,10 @@
 // and evaluates nothing; package audit does. It does not see what a program reads from
 // elsewhere, such as a kubeconfig on the node's disk or in a Secret. Values of
 // environment variables are searched but not kept.
-package workload
+package dependents
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"path"
@@ -20,10 +19,12 @@ import (
 	"strings"
 
 	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
 const (
@@ -43,19 +44,26 @@ type API interface {
 // Read returns the workloads of the named cluster. It fails if pods cannot be listed; a
 // ConfigMap that cannot be read is a gap.
 func Read(ctx context.Context, api API, cluster string) (*audit.Workloads, error) {
-	var pods []pod
+	var pods []corev1.Pod
 	query := url.Values{"limit": {pageSize}, "fieldSelector": {"status.phase=Running"}}
 	for {
 		var page struct {
 			Metadata struct {
 				Continue string `json:"continue"`
 			} `json:"metadata"`
-			Items []pod `json:"items"`
+			Items []corev1.Pod `json:"items"`
 		}
 		if err := api.Get(ctx, "api/v1/pods", query, maxPage, &page); err != nil {
 			return nil, fmt.Errorf("list pods: %w", err)
 		}
-		pods = append(pods, page.Items...)
+		for _, p := range page.Items {
+			_, depends := describePod(&p, nil, cluster)
+			mayDepend := depends || p.Spec.HostNetwork // through a ConfigMap
+			if mayDepend && !health.IsTrial(&p) {
+				p.ManagedFields = nil // which are most of a pod's memory
+				pods = append(pods, p)
+			}
+		}
 		if page.Metadata.Continue == "" {
 			break
 		}
@@ -73,12 +81,12 @@ func Read(ctx context.Context, api API, cluster string) (*audit.Workloads, error
 type configRef struct{ namespace, name string }
 
 // readConfigs reads the ConfigMaps of pods in the host network.
-func readConfigs(ctx context.Context, api API, pods []pod) (texts map[configRef]string, gaps []cloud.Gap) {
+func readConfigs(ctx context.Context, api API, pods []corev1.Pod) (texts map[configRef]string, gaps []cloud.Gap) {
 	var refs []configRef
 	for _, p := range pods {
 		if p.Spec.HostNetwork {
-			for _, name := range p.configMapNames() {
-				refs = append(refs, configRef{p.Metadata.Namespace, name})
+			for _, name := range configMapNames(&p) {
+				refs = append(refs, configRef{p.Namespace, name})
 			}
 		}
 	}
@@ -119,15 +127,12 @@ func readConfigs(ctx context.Context, api API, pods []pod) (texts map[configRef]
 
 // groupPods returns the pods that depend on gossip, with one entry for all pods of an owner that have the same
 // properties.
-func groupPods(pods []pod, configs map[configRef]string, cluster string) []audit.Workload {
+func groupPods(pods []corev1.Pod, configs map[configRef]string, cluster string) []audit.Workload {
 	found := []audit.Workload{}
 	at := map[string]int{}
 	for _, p := range pods {
-		w := audit.Workload{
-			Namespace: p.Metadata.Namespace, Owner: p.owner(), HostNetwork: p.Spec.HostNetwork, MountsHosts: p.mountsHosts(),
-			Names: p.clusterNames(cluster, configs), Protokube: p.mentions("protokube"), Published: p.Metadata.Annotations.publishedNames(cluster),
-		}
-		if len(w.Names) == 0 && !w.Protokube && len(w.Published) == 0 {
+		w, depends := describePod(&p, configs, cluster)
+		if !depends {
 			continue
 		}
 		key := fmt.Sprint(w)
@@ -145,100 +150,35 @@ func groupPods(pods []pod, configs map[configRef]string, cluster string) []audit
 	return found
 }
 
-// pod holds the fields of a pod that matter. Containers are decoded later, because one
-// that cannot be decoded must not fail the whole page.
-type pod struct {
-	Metadata struct {
-		Name      string `json:"name"`
-		Namespace string `json:"namespace"`
-		Owners    []struct {
-			Kind string `json:"kind"`
-			Name string `json:"name"`
-		} `json:"ownerReferences"`
-		Annotations dnsAnnotations `json:"annotations"`
-	} `json:"metadata"`
-	Spec struct {
-		HostNetwork bool              `json:"hostNetwork"`
-		Containers  []json.RawMessage `json:"containers"`
-		Init        []json.RawMessage `json:"initContainers"`
-		Volumes     []struct {
-			Name     string `json:"name"`
-			HostPath *struct {
-				Path string `json:"path"`
-			} `json:"hostPath"`
-			ConfigMap *struct {
-				Name string `json:"name"`
-			} `json:"configMap"`
-			Projected *struct {
-				Sources []struct {
-					ConfigMap *struct {
-						Name string `json:"name"`
-					} `json:"configMap"`
-				} `json:"sources"`
-			} `json:"projected"`
-		} `json:"volumes"`
-	} `json:"spec"`
-}
-
-// container holds the fields of a container that matter.
-type container struct {
-	Command []string `json:"command"`
-	Args    []string `json:"args"`
-	Env     []struct {
-		Value string `json:"value"`
-		From  struct {
-			ConfigMap struct {
-				Name string `json:"name"`
-			} `json:"configMapKeyRef"`
-		} `json:"valueFrom"`
-	} `json:"env"`
-	EnvFrom []struct {
-		ConfigMap struct {
-			Name string `json:"name"`
-		} `json:"configMapRef"`
-	} `json:"envFrom"`
-	Mounts []struct {
-		Name string `json:"name"`
-		Path string `json:"mountPath"`
-	} `json:"volumeMounts"`
-}
-
-// containers decodes init containers and containers, without those that cannot be
-// decoded.
-func (p pod) containers() []container {
-	return decodeContainers(slices.Concat(p.Spec.Init, p.Spec.Containers))
-}
-
-func decodeContainers(containers []json.RawMessage) (all []container) {
-	for _, raw := range containers {
-		var c container
-		if json.Unmarshal(raw, &c) == nil {
-			all = append(all, c)
-		}
+// describePod returns what a pod uses of gossip; false if it uses nothing.
+func describePod(p *corev1.Pod, configs map[configRef]string, cluster string) (audit.Workload, bool) {
+	w := audit.Workload{
+		Namespace: p.Namespace, Owner: describeOwner(p), HostNetwork: p.Spec.HostNetwork, MountsHosts: mountsHosts(p),
+		Names: clusterNames(p, cluster, configs), Protokube: mentions(p, "protokube"), Published: publishedNames(p.Annotations, cluster),
 	}
-	return all
+
+	return w, len(w.Names) > 0 || w.Protokube || len(w.Published) > 0
 }
 
-// owner returns kind and name of the pod's controller. Instead of a ReplicaSet, whose
-// name changes with each rollout, it is the Deployment.
-func (p pod) owner() string {
-	if len(p.Metadata.Owners) == 0 {
-		return "pod " + p.Metadata.Name
-	}
-	o := p.Metadata.Owners[0]
-	switch o.Kind {
-	case "ReplicaSet":
-		if i := strings.LastIndexByte(o.Name, '-'); i > 0 {
-			return "Deployment " + o.Name[:i]
-		}
+func containersOf(p *corev1.Pod) []corev1.Container {
+	return slices.Concat(p.Spec.InitContainers, p.Spec.Containers)
+}
+
+// describeOwner returns the kind and the name of the pod's workload.
+func describeOwner(p *corev1.Pod) string {
+	_, workload := health.OwnersOf(p)
+	switch workload.Kind {
+	case "Pod":
+		return "pod " + p.Name
 	case "Node": // a static pod's name ends with its node's
-		return "static pod " + strings.TrimSuffix(p.Metadata.Name, "-"+o.Name)
+		return "static pod " + strings.TrimSuffix(p.Name, "-"+workload.Name)
 	}
-	return o.Kind + " " + o.Name
+
+	return workload.Kind + " " + workload.Name
 }
 
 // configMapNames returns the names of the pod's ConfigMaps, sorted, without kube-root-ca.crt.
-func (p pod) configMapNames() (names []string) {
+func configMapNames(p *corev1.Pod) (names []string) {
 	for _, v := range p.Spec.Volumes {
 		if v.ConfigMap != nil {
 			names = append(names, v.ConfigMap.Name)
@@ -251,62 +191,74 @@ func (p pod) configMapNames() (names []string) {
 			}
 		}
 	}
-	for _, c := range p.containers() {
+
+	for _, c := range containersOf(p) {
 		for _, e := range c.Env {
-			names = append(names, e.From.ConfigMap.Name)
+			if e.ValueFrom != nil && e.ValueFrom.ConfigMapKeyRef != nil {
+				names = append(names, e.ValueFrom.ConfigMapKeyRef.Name)
+			}
 		}
 		for _, e := range c.EnvFrom {
-			names = append(names, e.ConfigMap.Name)
+			if e.ConfigMapRef != nil {
+				names = append(names, e.ConfigMapRef.Name)
+			}
 		}
 	}
+
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(n string) bool { return n == "" || n == "kube-root-ca.crt" })
 }
 
 // mentions reports whether a command, argument or environment variable contains text.
-func (p pod) mentions(text string) bool {
-	return slices.ContainsFunc(p.containers(), func(c container) bool {
-		contains := func(s string) bool { return strings.Contains(s, text) }
-		if slices.ContainsFunc(c.Command, contains) || slices.ContainsFunc(c.Args, contains) {
-			return true
-		}
-		for _, e := range c.Env {
-			if contains(e.Value) {
+func mentions(p *corev1.Pod, text string) bool {
+	for _, c := range containersOf(p) {
+		for _, word := range slices.Concat(c.Command, c.Args) {
+			if strings.Contains(word, text) {
 				return true
 			}
 		}
-		return false
-	})
+		for _, e := range c.Env {
+			if strings.Contains(e.Value, text) {
+				return true
+			}
+		}
+	}
+
+	return false
 }
 
 // clusterNames returns the names of the cluster that the pod's configuration contains.
-func (p pod) clusterNames(cluster string, configs map[configRef]string) (names []string) {
+func clusterNames(p *corev1.Pod, cluster string, configs map[configRef]string) (names []string) {
 	for _, short := range []string{kops.APIInternalPrefix, kops.ControllerPrefix} {
 		name := short + cluster
-		if p.mentions(name) || p.Spec.HostNetwork && slices.ContainsFunc(p.configMapNames(), func(c string) bool {
-			return strings.Contains(configs[configRef{p.Metadata.Namespace, c}], name)
-		}) {
+		isInConfig := func(c string) bool { return strings.Contains(configs[configRef{p.Namespace, c}], name) }
+		if mentions(p, name) || p.Spec.HostNetwork && slices.ContainsFunc(configMapNames(p), isInConfig) {
 			names = append(names, name)
 		}
 	}
+
 	return names
 }
 
 // mountsHosts reports whether every container, init containers aside, mounts the
 // node's /etc/hosts. Any other has a copy from when it started.
-func (p pod) mountsHosts() bool {
+func mountsHosts(p *corev1.Pod) bool {
 	from := map[string]string{}
 	for _, v := range p.Spec.Volumes {
 		if v.HostPath != nil {
 			from[v.Name] = path.Clean(v.HostPath.Path)
 		}
 	}
-	return !slices.ContainsFunc(decodeContainers(p.Spec.Containers), func(c container) bool {
-		for _, m := range c.Mounts {
-			if from[m.Name] == "/etc/hosts" && path.Clean(m.Path) == "/etc/hosts" || from[m.Name] == "/etc" && path.Clean(m.Path) == "/etc" {
-				return false
-			}
+
+	isHosts := func(m corev1.VolumeMount) bool {
+		at := path.Clean(m.MountPath)
+		return from[m.Name] == at && (at == "/etc/hosts" || at == "/etc")
+	}
+	for _, c := range p.Spec.Containers {
+		if !slices.ContainsFunc(c.VolumeMounts, isHosts) {
+			return false
 		}
-		return true
-	})
+	}
+
+	return true
 }

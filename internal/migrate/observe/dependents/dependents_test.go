@@ -1,4 +1,4 @@
-package workload
+package dependents
 
 import (
 	"context"
@@ -35,13 +35,13 @@ func list(next string, pods ...string) string {
 
 func TestPodsThatAskForTheClustersNames(t *testing.T) {
 	const (
-		byArgument = `{"metadata": {"name": "agent-1", "namespace": "mon", "ownerReferences": [{"kind": "DaemonSet", "name": "agent"}]},
+		byArgument = `{"metadata": {"name": "agent-1", "namespace": "mon", "ownerReferences": [{"controller": true, "kind": "DaemonSet", "name": "agent"}]},
 			"spec": {"hostNetwork": true, "containers": [{"args": ["--server=https://api.internal.atlas.k8s.local"]}]}}`
-		alike = `{"metadata": {"name": "agent-2", "namespace": "mon", "ownerReferences": [{"kind": "DaemonSet", "name": "agent"}]},
+		alike = `{"metadata": {"name": "agent-2", "namespace": "mon", "ownerReferences": [{"controller": true, "kind": "DaemonSet", "name": "agent"}]},
 			"spec": {"hostNetwork": true, "containers": [{"args": ["--server=https://api.internal.atlas.k8s.local"]}]}}`
-		byConfig = `{"metadata": {"name": "cni-x", "namespace": "kube-system", "ownerReferences": [{"kind": "ReplicaSet", "name": "cni-7d9f"}]},
+		byConfig = `{"metadata": {"name": "cni-x", "labels": {"pod-template-hash": "7d9f"}, "namespace": "kube-system", "ownerReferences": [{"controller": true, "kind": "ReplicaSet", "name": "cni-7d9f"}]},
 			"spec": {"hostNetwork": true, "containers": [{}], "volumes": [{"name": "c", "configMap": {"name": "cni"}}]}}`
-		mounted = `{"metadata": {"name": "kube-proxy-ip-10-0-0-1", "namespace": "kube-system", "ownerReferences": [{"kind": "Node", "name": "ip-10-0-0-1"}]},
+		mounted = `{"metadata": {"name": "kube-proxy-ip-10-0-0-1", "namespace": "kube-system", "ownerReferences": [{"controller": true, "kind": "Node", "name": "ip-10-0-0-1"}]},
 			"spec": {"hostNetwork": true, "volumes": [{"name": "h", "hostPath": {"path": "/etc/hosts"}}],
 			"containers": [{"env": [{"name": "X", "value": "api.internal.atlas.k8s.local"}], "volumeMounts": [{"name": "h", "mountPath": "/etc/hosts"}]}]}}`
 		onePart = `{"metadata": {"name": "two", "namespace": "mon"},
@@ -90,21 +90,4 @@ func TestPodsThatCannotBeListedAreAnError(t *testing.T) {
 			t.Errorf("Read = %v; want %q", err, api)
 		}
 	}
-}
-
-func FuzzScan(f *testing.F) {
-	f.Add([]byte(list("", `{"metadata": {"name": "a"}, "spec": {"hostNetwork": true, "containers": [{"args": ["api.internal.atlas.k8s.local"]}, 7, null]}}`)))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		var page struct {
-			Items []pod `json:"items"`
-		}
-		if json.Unmarshal(data, &page) != nil {
-			return
-		}
-		for _, w := range groupPods(page.Items, nil, name) {
-			if len(w.Names) == 0 && !w.Protokube && len(w.Published) == 0 {
-				t.Errorf("%+v says nothing of interest", w)
-			}
-		}
-	})
 }
