@@ -46,13 +46,13 @@ func TestAQuestionAboutNodesSpeaksOfNodes(t *testing.T) {
 // Whoever can write to the state store chooses the names of saved objects.
 func TestEachCopyGetsAPrivateFileInsideTheDirectory(t *testing.T) {
 	var saved []runner.SavedEdits
-	for _, name := range []string{"a:b", "a-b", "../../outside", ".."} {
+	for _, name := range []string{"a:b", "a-b", "../../outside", "..", strings.Repeat(":", 250), strings.Repeat(":", 251)} {
 		c := addondiff.Copy{Object: addondiff.Object{"kind": "ClusterRole", "metadata": map[string]any{"name": name}}}
-		saved = append(saved, runner.SavedEdits{c, c})
+		saved = append(saved, runner.SavedEdits{Copies: []addondiff.Copy{c, c}})
 	}
 
 	dir := filepath.Join(t.TempDir(), "saved")
-	if err := savedDir(dir).writeCopies(saved); err != nil {
+	if _, err := savedDir(dir).writeCopies(saved); err != nil {
 		t.Fatal(err)
 	}
 	files, err := os.ReadDir(dir)

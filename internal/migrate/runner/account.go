@@ -63,17 +63,23 @@ func (r *Runner) beginAccount(ctx context.Context) error {
 	return nil
 }
 
-// SavedEdits are the copies that a run has of one object, oldest first.
-type SavedEdits []addondiff.Copy
+// SavedEdits are the copies that a run has of one object.
+type SavedEdits struct {
+	// Object is KIND/NAMESPACE/NAME, or KIND/NAME.
+	Object string
+	// Copies are those that could be read, oldest first.
+	Copies []addondiff.Copy
+	// Restoration is set by [PlanRestorations].
+	Restoration addondiff.Restoration
+	// Err is why the object has no restoration.
+	Err error
+}
 
-// ID names the object.
-func (s SavedEdits) ID() addondiff.ID { return s[0].Object.ID() }
-
-// ReadSavedEdits reads the copies of each object that a run has saved.
-func ReadSavedEdits(ctx context.Context, st store.Store, run runstate.Record) (all []SavedEdits, _ error) {
+// ReadSavedEdits reads the copies of each object that a run has saved. A copy that cannot be read concerns only its own object.
+func ReadSavedEdits(ctx context.Context, st store.Store, run runstate.Record) (all []SavedEdits) {
 	account := runstate.AccountOf(run.Entries)
 	for _, object := range account.SavedObjects() {
-		var copies SavedEdits
+		edits := SavedEdits{Object: object}
 		for _, saved := range account.Saved {
 			if saved.Object != object {
 				continue
@@ -81,13 +87,14 @@ func ReadSavedEdits(ctx context.Context, st store.Store, run runstate.Record) (a
 
 			c, err := readCopy(ctx, st, runstate.SavedKey(run.Plan.Problem.Cluster, run.ID, saved.Copy))
 			if err != nil {
-				return nil, fmt.Errorf("read the copy of %s: %w", object, err)
+				edits.Err = fmt.Errorf("read the copy of %s: %w", object, err)
+				continue
 			}
-			copies = append(copies, c)
+			edits.Copies = append(edits.Copies, c)
 		}
-		all = append(all, copies)
+		all = append(all, edits)
 	}
-	return all, nil
+	return all
 }
 
 func readCopy(ctx context.Context, st store.Store, key string) (c addondiff.Copy, _ error) {
@@ -112,25 +119,30 @@ func readCopy(ctx context.Context, st store.Store, key string) (c addondiff.Copy
 	return c, nil
 }
 
-// PlanRestorations returns what makes the saved edits of each object again, in the cluster as it is now. It changes nothing. Of the
-// request, it needs the state store, the history and the kubeconfig. target has the context that was verified.
-func PlanRestorations(ctx context.Context, request Request, backends Backends, saved []SavedEdits) (all []addondiff.Restoration, target shell.Target, err error) {
+// PlanRestorations gives each saved object what makes its edits again in the cluster as it is now, or else an error. It changes nothing.
+// Of the request, it needs the state store, the history and the kubeconfig. target has the context that was verified.
+func PlanRestorations(ctx context.Context, request Request, backends Backends, saved []SavedEdits) (target shell.Target, err error) {
 	r := &Runner{request: request, backends: backends, api: request.Kube()}
 	r.api.Transport, r.config.Store = backends.API, request.Store
 	client, err := r.openVerifiedAPI(ctx)
 	if err != nil {
-		return nil, target, err
+		return target, err
 	}
 	defer client.Close()
 
-	for _, copies := range saved {
-		live, err := liveaddons.Get(ctx, client, copies[len(copies)-1].Object)
-		if err != nil {
-			return nil, target, err
+	for i, edits := range saved {
+		if edits.Err != nil {
+			continue
 		}
-		all = append(all, addondiff.Restore(copies, live))
+
+		live, err := liveaddons.Get(ctx, client, edits.Copies[len(edits.Copies)-1].Object)
+		if err != nil {
+			saved[i].Err = err
+			continue
+		}
+		saved[i].Restoration = addondiff.Restore(edits.Copies, live)
 	}
-	return all, r.verifiedShell(), nil
+	return r.verifiedShell(), ctx.Err()
 }
 
 // openVerifiedAPI opens the context that leads to the cluster, for a command that is no run. The caller closes the client.

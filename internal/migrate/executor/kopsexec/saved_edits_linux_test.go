@@ -170,14 +170,14 @@ func (a *settingsAddon) wantSaved(tokens ...string) {
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	saved, err := runner.ReadSavedEdits(a.t.Context(), a.store, run)
-	if err != nil || len(saved) != 1 || len(saved[0]) != len(tokens) {
-		a.t.Fatalf("the run has saved %v, want the values %q; %v\n%s", saved, tokens, err, a.trace)
+	saved := runner.ReadSavedEdits(a.t.Context(), a.store, run)
+	if len(saved) != 1 || len(saved[0].Copies) != len(tokens) {
+		a.t.Fatalf("the run has saved %v, want the values %q\n%s", saved, tokens, a.trace)
 	}
 
 	entries, _ := json.Marshal(run.Entries)
 	for i, token := range tokens {
-		if data := fmt.Sprint(saved[0][i].Object["data"]); !strings.Contains(data, token) || strings.Contains(string(entries)+a.trace.String(), token) {
+		if data := fmt.Sprint(saved[0].Copies[i].Object["data"]); !strings.Contains(data, token) || strings.Contains(string(entries)+a.trace.String(), token) {
 			a.t.Errorf("copy %d has %s, want %s there and nowhere else", i+1, data, token)
 		}
 	}
