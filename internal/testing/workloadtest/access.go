@@ -2,14 +2,19 @@ package workloadtest
 
 import (
 	"bytes"
+	_ "embed"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
+	"sync"
 
+	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/yaml"
 
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/testing/accesstest"
@@ -24,11 +29,38 @@ func (c *Cluster) Forbid(forbids func(Request) bool) {
 	c.forbids = forbids
 }
 
-// RestrictedRole forbids what the narrowest role for a migration does not allow: outside kube-system it cannot read events or the
-// owners of pods, and can evict pods but not delete them.
+// releasedManifests are the roles that release a9bfe0d prints for a migration.
+//
+//go:embed a9bfe0d.yaml
+var releasedManifests string
+
+var releasedRoles = sync.OnceValue(func() accesstest.Roles {
+	var roles accesstest.Roles
+	for document := range strings.SplitSeq(releasedManifests, "---\n") {
+		var role rbacv1.Role // a binding has no rules
+		err := yaml.Unmarshal([]byte(document), &role)
+		if err != nil {
+			panic(err)
+		}
+		roles = append(roles, role)
+	}
+
+	return roles
+})
+
+// ReleasedRole forbids exactly what the roles of release a9bfe0d do not allow. Outside kube-system they cannot create or patch
+// pods, and cannot read Secrets, claims, CronJobs or custom resources.
+func ReleasedRole(r Request) bool { return !releasedRoles().Allows(r) }
+
+// RestrictedRole forbids what the narrowest role for a migration does not allow. Outside kube-system it allows no more than
+// [ReleasedRole], cannot read events or the owners of pods, and can evict pods but not delete them.
 func RestrictedRole(r Request) bool {
 	if r.Namespace == metav1.NamespaceSystem {
 		return false
+	}
+
+	if ReleasedRole(r) {
+		return true
 	}
 
 	isRead := r.Verb == "get" || r.Verb == "list"

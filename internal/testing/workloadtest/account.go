@@ -7,13 +7,26 @@ import (
 )
 
 // Record is what has happened to a workload since [Start]. A pod counts as ready here if it really works: it is Ready, is not being
-// deleted, is not about to crash, and its machine runs.
+// deleted, is not about to crash, and its machine runs. So does a pod that is unready only because its dependency is down. A
+// standby does not.
 type Record struct {
-	Replicas     int // that the workload wants now
+	Replicas     int // ready pods that the workload wants now
 	Ready        int
 	ReadyAtStart int
 	LeastReady   int
 	Evictions    int // of ready pods
+	// Lost counts those evictions that left the workload short of a pod, because no successor was ready yet.
+	Lost int
+	// MostMissing is the highest number of evicted pods that were missing at once, apart from those that fitted on no node.
+	MostMissing int
+	// MostPods is the highest number of pods at once, apart from those that were being deleted or had finished.
+	MostPods int
+	// MostReleased is the highest number of pods at once that a client had taken from their controller.
+	MostReleased int
+	// LongestDown is the longest time for which a workload that had a ready pod has had none.
+	LongestDown time.Duration
+	Succeeded   int  // pods of Jobs
+	JobFailed   bool // a Job has exceeded its backoffLimit
 	// Proven is true once a pod has been ready on a new node.
 	Proven bool
 	// MostMissingUnproven is the highest number of evicted pods that were missing at once before that. An eviction does not raise it
@@ -48,9 +61,57 @@ func (c *Cluster) Record(key string) Record {
 
 	w := c.mustFind(key)
 	record := w.record
-	record.Replicas = w.Replicas
+	record.Replicas = w.wantedReady()
+	if !w.downSince.IsZero() {
+		record.LongestDown = max(record.LongestDown, c.now.Sub(w.downSince))
+	}
 
 	return record
+}
+
+func (w *workload) wantedReady() int {
+	if w.HasLeader {
+		return min(1, w.Replicas)
+	}
+
+	return w.Replicas
+}
+
+// Released returns the keys of the pods that a client has taken from their controller, or that still have a label or annotation of
+// Muster. It leaves out those that are being deleted.
+func (c *Cluster) Released() []string {
+	return c.keysOf(func(p *pod) bool {
+		isMarked := hasKeyOfMuster(p.Labels) || hasKeyOfMuster(p.Annotations)
+		return !p.isForeign && (p.isReleased() || isMarked)
+	})
+}
+
+// ForeignPods returns the keys of the pods that a client has created, such as trial pods, and has not deleted.
+func (c *Cluster) ForeignPods() []string {
+	return c.keysOf(func(p *pod) bool { return p.isForeign })
+}
+
+func (c *Cluster) keysOf(selects func(*pod) bool) []string {
+	defer c.enter()()
+
+	var keys []string
+	for _, p := range c.pods {
+		if p.DeletionTimestamp == nil && selects(p) {
+			keys = append(keys, p.key)
+		}
+	}
+
+	return keys
+}
+
+func hasKeyOfMuster(values map[string]string) bool {
+	for key := range values {
+		if strings.HasPrefix(key, "muster.dev/") {
+			return true
+		}
+	}
+
+	return false
 }
 
 // History returns what has happened to a workload since [Start], an event a line, for the message of a failed test.
@@ -103,7 +164,8 @@ func (c *Cluster) terminate(n *node) {
 		if p.works && p.workload.replacesPods() {
 			t.Undrained = append(t.Undrained, p.key)
 		}
-		p.setWorks(false)
+		p.setWorks(false, c.now)
+		c.watchReadiness(p.workload)
 	}
 
 	c.terminations = append(c.terminations, t)
@@ -135,7 +197,7 @@ func (w *workload) countWithoutNode() int {
 	}
 
 	if count > 0 {
-		count += max(0, w.Replicas-len(w.activePods(nil)))
+		count += max(0, w.Replicas-len(w.controlledPods()))
 	}
 
 	return count
@@ -164,11 +226,29 @@ const justNow = 15 * time.Second
 // noteStart enters a pod in the account that has begun to work.
 func (p *pod) noteStart(now time.Time) {
 	w := p.workload
-	if w.missing == 0 && w.Autoscaler != nil {
+	if w.missing == 0 && !p.pairWithReleased() && w.Autoscaler != nil {
 		w.gains = append(w.gains, now)
 	}
 
-	p.setWorks(true)
+	p.setWorks(true, now)
+}
+
+// pairWithReleased makes a pod the successor of a released pod that has none yet, and reports whether there is such a pod.
+func (p *pod) pairWithReleased() bool {
+	for _, old := range p.workload.pods {
+		if old.isReleased() && old.works && old.double == nil {
+			old.double, p.double = p, old
+			return true
+		}
+	}
+
+	return false
+}
+
+// noteRelease enters in the account that a pod has lost its controller.
+func (w *workload) noteRelease() {
+	released := len(w.activePods(nil)) - len(w.controlledPods())
+	w.record.MostReleased = max(w.record.MostReleased, released)
 }
 
 // noteEviction enters a pod in the account that a client is about to evict or delete.
@@ -183,6 +263,11 @@ func (p *pod) noteEviction(now time.Time) {
 		return
 	}
 
+	// Of a released pod and its successor, either may go. The other then has the place of both.
+	if p.double != nil {
+		return
+	}
+
 	// A client cannot count on a pod that has only just become ready, so such a gain makes up for an eviction.
 	last := len(w.gains) - 1
 	if last >= 0 && now.Sub(w.gains[last]) < justNow {
@@ -191,16 +276,21 @@ func (p *pod) noteEviction(now time.Time) {
 	}
 
 	unavoidable := w.missing > 0 && w.missingFrom(p.node) == w.missing && w.countWithoutNode() >= w.missing
+	before, withoutNode := w.missing, min(w.missing, w.countWithoutNode())
 	w.missing++
 	w.evictedFrom[p.node]++
-	p.setWorks(false)
+	p.setWorks(false, now)
 
+	if w.missing > before {
+		w.record.Lost++
+		w.record.MostMissing = max(w.record.MostMissing, w.missing-withoutNode)
+	}
 	if !w.record.Proven && !unavoidable {
 		w.record.MostMissingUnproven = max(w.record.MostMissingUnproven, w.missing)
 	}
 }
 
-func (p *pod) setWorks(works bool) {
+func (p *pod) setWorks(works bool, now time.Time) {
 	if p.works == works {
 		return
 	}
@@ -216,12 +306,29 @@ func (p *pod) setWorks(works bool) {
 		w.record.LeastReady = min(w.record.LeastReady, w.record.Ready)
 	}
 
+	if !works && p.double != nil {
+		p.double.double, p.double = nil, nil
+	}
+
 	w.settleAccount()
+	w.timeOutage(now)
+}
+
+func (w *workload) timeOutage(now time.Time) {
+	isDown := w.record.Ready == 0 && w.Replicas > 0 && w.replacesPods()
+
+	switch {
+	case isDown:
+		w.downSince = now
+	case !w.downSince.IsZero():
+		w.record.LongestDown = max(w.record.LongestDown, now.Sub(w.downSince))
+		w.downSince = time.Time{}
+	}
 }
 
 // settleAccount forgets the missing pods that the workload no longer wants.
 func (w *workload) settleAccount() {
-	w.missing = max(0, min(w.missing, w.Replicas-w.record.Ready))
+	w.missing = max(0, min(w.missing, w.wantedReady()-w.record.Ready))
 	if w.missing == 0 {
 		clear(w.evictedFrom)
 	}

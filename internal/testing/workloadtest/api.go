@@ -3,7 +3,6 @@ package workloadtest
 import (
 	"encoding/binary"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -75,7 +74,13 @@ func (c *Cluster) routes() *http.ServeMux {
 		mux.HandleFunc("GET /api/v1"+scope+"pods", c.listPods)
 		handle("GET /api/v1"+scope+"events", c.listEvents)
 		handle("GET /apis/policy/v1"+scope+"poddisruptionbudgets", c.listBudgets)
+		handle("GET /api/v1"+scope+"services", c.listServices)
 	}
+	handle("GET /api/v1/namespaces/{ns}/configmaps/{name}", c.getConfigMap)
+	handle("GET /api/v1/namespaces/{ns}/secrets/{name}", c.getSecret)
+	handle("GET /api/v1/namespaces/{ns}/persistentvolumeclaims/{name}", c.getClaim)
+	handle("POST /api/v1/namespaces/{ns}/pods", c.serveCreation)
+	handle("PATCH /api/v1/namespaces/{ns}/pods/{name}", c.servePatch)
 	handle("GET /api/v1/namespaces/{ns}/pods/{name}", c.getPod)
 	handle("DELETE /api/v1/namespaces/{ns}/pods/{name}", c.serveDeletion)
 	handle("POST /api/v1/namespaces/{ns}/pods/{name}/eviction", c.serveEviction)
@@ -117,9 +122,16 @@ func writeAnswer(w http.ResponseWriter, body any) {
 		w.WriteHeader(int(status.Code))
 		body = status
 	}
+	if answer, ok := body.(created); ok {
+		w.WriteHeader(http.StatusCreated)
+		body = answer.object
+	}
 
 	_ = json.NewEncoder(w).Encode(body) // into memory
 }
+
+// created is an answer with the status 201.
+type created struct{ object any }
 
 // query is what a list request selects.
 type query struct {
@@ -258,68 +270,6 @@ func (c *Cluster) getPod(r *http.Request) any {
 	}
 
 	return &p.Pod
-}
-
-var success = metav1.Status{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}, Status: metav1.StatusSuccess}
-
-func (c *Cluster) serveDeletion(r *http.Request) any {
-	p := c.findPod(r.PathValue("ns"), r.PathValue("name"))
-	if p == nil {
-		return nil
-	}
-
-	var options metav1.DeleteOptions
-	_ = json.NewDecoder(r.Body).Decode(&options) // a request needs no options
-
-	return c.deleteForClient(p, &options)
-}
-
-// serveEviction follows pkg/registry/core/pod/storage/eviction.go, with the default policy for unhealthy pods, IfHealthyBudget.
-func (c *Cluster) serveEviction(r *http.Request) any {
-	p := c.findPod(r.PathValue("ns"), r.PathValue("name"))
-	if p == nil {
-		return nil
-	}
-
-	eviction := policyv1.Eviction{DeleteOptions: &metav1.DeleteOptions{}}
-	err := json.NewDecoder(r.Body).Decode(&eviction)
-	if err != nil {
-		return apierrors.NewBadRequest(err.Error())
-	}
-
-	ignoresBudget := p.Status.Phase != corev1.PodRunning || p.DeletionTimestamp != nil
-	if p.workload.Budget == nil || ignoresBudget {
-		return c.deleteForClient(p, eviction.DeleteOptions)
-	}
-
-	budget := p.workload.budget().Status
-	isBudgetHealthy := budget.CurrentHealthy >= budget.DesiredHealthy && budget.DesiredHealthy > 0
-	if budget.DisruptionsAllowed > 0 || !p.isReady() && isBudgetHealthy {
-		return c.deleteForClient(p, eviction.DeleteOptions)
-	}
-
-	refusal := apierrors.NewTooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", 0)
-	cause := fmt.Sprintf("The disruption budget %s needs %d healthy pods and has %d currently", p.workload.Name, budget.DesiredHealthy, budget.CurrentHealthy)
-	refusal.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: policyv1.DisruptionBudgetCause, Message: cause}}
-
-	return refusal
-}
-
-func (c *Cluster) deleteForClient(p *pod, options *metav1.DeleteOptions) any {
-	wanted := options.Preconditions
-	if wanted != nil && wanted.UID != nil && *wanted.UID != p.UID {
-		why := fmt.Errorf("the UID in the precondition (%s) does not match the UID in record (%s)", *wanted.UID, p.UID)
-		return apierrors.NewConflict(schema.GroupResource{Resource: "Pod"}, p.Name, why)
-	}
-
-	if len(options.DryRun) == 0 {
-		c.note(p.workload, p.Name+" is evicted")
-		c.noteDrain(p.node)
-		p.noteEviction(c.now)
-		c.deletePod(p)
-	}
-
-	return success
 }
 
 func eventFields(e *corev1.Event) fields.Set {

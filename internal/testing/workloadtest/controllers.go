@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 )
 
@@ -23,11 +21,21 @@ type workload struct {
 	revision int
 	hash     string // of the current pod template
 	syncDue  bool
+	deleted  bool
+	// hasClaim and hasHostPath say that the pods have the volumes that some faults are about.
+	hasClaim, hasHostPath bool
 	// createFailures counts the pods in a row that could not be created.
 	createFailures int
 
-	record  Record
-	history []string
+	leader      *pod
+	electionDue bool
+	// served is whether the workload has a ready pod, since servedSince. It is kept only if another workload depends on it.
+	served      bool
+	servedSince time.Time
+
+	downSince time.Time
+	record    Record
+	history   []string
 	// missing counts the evicted pods that are not back. evictedFrom counts the evictions since none was missing.
 	missing     int
 	evictedFrom map[*node]int
@@ -48,6 +56,9 @@ type object struct {
 	revision  int    // of a ReplicaSet's pod template
 	hash      string // likewise
 	succeeded int    // pods of a Job
+	failed    int    // likewise
+	// endedAt is when a Job has completed or failed, or when the last Job of a CronJob has completed.
+	endedAt time.Time
 	// failure is why the last pod could not be created, since failedAt.
 	failure  string
 	failedAt time.Time
@@ -59,9 +70,15 @@ func (c *Cluster) addWorkload(spec Workload) {
 	spec.Replicas = cmp.Or(spec.Replicas, 1)
 	spec.MilliCPU = cmp.Or(spec.MilliCPU, 100)
 	spec.Lag = cmp.Or(spec.Lag, 50*time.Millisecond)
+	spec.Parallel = spec.Parallel || spec.HasLeader
+	spec.NoProbe = spec.NoProbe && !spec.HasLeader && spec.DependsOn == ""
 
 	w := &workload{Workload: spec, revision: 1, hash: c.randomText(10), evictedFrom: map[*node]int{}}
+	w.hasClaim = w.VolumeZone != "" || w.ReadWriteOnce
+	w.setFault(w.Fault)
 	c.workloads = append(c.workloads, w)
+	c.addDependent(w)
+
 	if w.Kind == BarePod {
 		c.createPod(w, nil, w.Name)
 		return
@@ -83,6 +100,14 @@ func (c *Cluster) addWorkload(spec Workload) {
 	}
 }
 
+// setFault sets the fault, and gives the pod template what the fault is about. That stays when the fault ends.
+func (w *workload) setFault(fault Fault) {
+	w.Fault = fault
+	w.UsesConfig = w.UsesConfig || fault == ConfigMapDeleted || fault == SecretDeleted
+	w.hasClaim = w.hasClaim || fault == AttachFails
+	w.hasHostPath = w.hasHostPath || fault == MountFails
+}
+
 func (c *Cluster) newObject(kind Kind, name string, parent *object) *object {
 	return &object{kind: kind, name: name, uid: c.newUID(), created: c.now, generation: 1, parent: parent, revision: 1}
 }
@@ -95,6 +120,10 @@ func (o *object) resize(replicas int) {
 }
 
 func (c *Cluster) scale(w *workload, replicas int) {
+	if w.deleted {
+		return
+	}
+
 	c.note(w, fmt.Sprint("scaled to ", replicas))
 	w.Replicas = replicas
 	w.top.resize(replicas)
@@ -124,19 +153,25 @@ func (c *Cluster) queueSync(w *workload) {
 }
 
 func (c *Cluster) sync(w *workload) {
+	if w.deleted {
+		return
+	}
+
 	switch w.Kind {
 	case Deployment:
 		c.syncDeployment(w)
-	case ReplicaSet, Job:
+	case ReplicaSet:
 		c.syncReplicas(w, w.top)
+	case Job:
+		c.syncJob(w, w.top)
 	case CronJob:
 		for _, job := range w.children {
-			c.syncReplicas(w, job)
+			c.syncJob(w, job)
 		}
 	case StatefulSet:
 		c.syncStatefulSet(w)
 	case Custom:
-		c.syncCustom(w)
+		c.syncOrdinals(w)
 	case DaemonSet:
 		c.syncDaemonSet(w)
 	}
@@ -147,12 +182,17 @@ func (w *workload) activePods(owner *object) []*pod {
 	var active []*pod
 	for _, p := range w.pods {
 		isOwned := owner == nil || p.owner == owner
-		if isOwned && p.DeletionTimestamp == nil && p.Status.Phase != corev1.PodSucceeded {
+		if isOwned && p.DeletionTimestamp == nil && !p.hasFinished() {
 			active = append(active, p)
 		}
 	}
 
 	return active
+}
+
+// controlledPods returns the active pods that have not been released.
+func (w *workload) controlledPods() []*pod {
+	return slices.DeleteFunc(w.activePods(nil), (*pod).isReleased)
 }
 
 func countReady(pods []*pod) int {
@@ -179,41 +219,11 @@ func (c *Cluster) syncReplicas(w *workload, owner *object) {
 	}
 
 	if len(active) > want {
-		slices.SortStableFunc(active, compareForDeletion)
+		w.sortForDeletion(active)
 		for _, p := range active[:len(active)-want] {
 			c.deletePod(p)
 		}
 	}
-}
-
-// compareForDeletion puts first the pods that a ReplicaSet gives up first (ActivePodsWithRanks in pkg/controller/controller_utils.go).
-func compareForDeletion(a, b *pod) int {
-	if a.progress() != b.progress() {
-		return a.progress() - b.progress()
-	}
-
-	if a.node != nil {
-		doubledUp := b.node.podsOf[b.workload] - a.node.podsOf[a.workload]
-		if doubledUp != 0 {
-			return doubledUp
-		}
-	}
-
-	return b.CreationTimestamp.Compare(a.CreationTimestamp.Time)
-}
-
-// progress ranks a pod: unassigned, Pending, Running, Ready.
-func (p *pod) progress() int {
-	switch {
-	case p.node == nil:
-		return 0
-	case p.Status.Phase == corev1.PodPending:
-		return 1
-	case !p.isReady():
-		return 2
-	}
-
-	return 3
 }
 
 // rolloutLimits returns a Deployment's maxSurge and maxUnavailable in pods. The default rounds one up and the other down.
@@ -234,6 +244,11 @@ func (c *Cluster) syncDeployment(w *workload) {
 		w.children = append(w.children, set)
 	}
 	old, current := w.children[:len(w.children)-1], w.children[len(w.children)-1]
+	if w.Recreate {
+		c.recreate(w, old, current)
+		return
+	}
+
 	surge, unavailable := w.rolloutLimits()
 
 	oldReplicas := 0
@@ -246,7 +261,7 @@ func (c *Cluster) syncDeployment(w *workload) {
 	// Old pods that are not ready go first. Ready ones go as far as enough others are ready.
 	minReady := w.Replicas - unavailable
 	removable := oldReplicas + countReady(w.activePods(current)) - minReady
-	spareReady := max(0, countReady(w.activePods(nil))-minReady)
+	spareReady := max(0, countReady(w.controlledPods())-minReady)
 	for _, set := range old {
 		if set.replicas == 0 || removable <= 0 {
 			continue
@@ -273,19 +288,40 @@ func (c *Cluster) syncDeployment(w *workload) {
 	}
 }
 
+// recreate starts the new pods of a rollout when all old ones are gone (pkg/controller/deployment/recreate.go). An evicted pod is
+// replaced at once all the same, since its ReplicaSet does that.
+func (c *Cluster) recreate(w *workload, old []*object, current *object) {
+	for _, set := range old {
+		set.resize(0)
+		c.syncReplicas(w, set)
+	}
+
+	for _, p := range w.pods {
+		if p.owner != nil && p.owner != current {
+			return
+		}
+	}
+
+	current.resize(w.Replicas)
+	c.syncReplicas(w, current)
+}
+
 func (w *workload) nameOf(ordinal int) string { return w.Name + "-" + strconv.Itoa(ordinal) }
 
-// syncStatefulSet follows the policy OrderedReady: it changes one pod at a time, and only while all before it are ready
-// (pkg/controller/statefulset/stateful_set_control.go).
+// syncStatefulSet changes one pod at a time, and only while all before it are ready. With the policy Parallel, that holds only for
+// a rollout (pkg/controller/statefulset/stateful_set_control.go).
 func (c *Cluster) syncStatefulSet(w *workload) {
+	if w.Parallel {
+		c.syncOrdinals(w)
+	}
+
 	var outdated *pod
 	for ordinal := range w.Replicas {
 		p := c.findPod(w.Namespace, w.nameOf(ordinal))
-		if p == nil {
+		if p == nil && !w.Parallel {
 			c.createPod(w, w.top, w.nameOf(ordinal))
-			return
 		}
-		if p.DeletionTimestamp != nil || !p.isReady() {
+		if p == nil || p.DeletionTimestamp != nil || !p.isReady() {
 			return
 		}
 		if p.revision != w.revision {
@@ -321,7 +357,8 @@ func (p *pod) ordinal() int {
 	return ordinal
 }
 
-func (c *Cluster) syncCustom(w *workload) {
+// syncOrdinals creates all missing pods, and deletes all surplus ones.
+func (c *Cluster) syncOrdinals(w *workload) {
 	for ordinal := range w.Replicas {
 		if c.findPod(w.Namespace, w.nameOf(ordinal)) == nil {
 			c.createPod(w, w.top, w.nameOf(ordinal))
@@ -346,95 +383,4 @@ func (c *Cluster) syncDaemonSet(w *workload) {
 			c.bind(w.pods[len(w.pods)-1], n)
 		}
 	}
-}
-
-// startJob starts the next Job of a CronJob, which is named after its minute, and keeps three that have succeeded
-// (pkg/controller/cronjob/cronjob_controllerv2.go).
-func (c *Cluster) startJob(w *workload) {
-	job := c.newObject(Job, fmt.Sprintf("%s-%d", w.Name, c.now.Unix()/60), w.top)
-	job.replicas = 1
-	w.children = append(w.children, job)
-	c.queueSync(w)
-
-	const historyLimit = 3
-	oldest := w.children[0]
-	if len(w.children) <= historyLimit+1 || oldest.succeeded == 0 {
-		return
-	}
-
-	w.children = w.children[1:]
-	for _, p := range slices.Clone(w.pods) {
-		if p.owner == oldest {
-			c.deletePod(p)
-		}
-	}
-}
-
-// createPod creates a pod, with a generated name if name is empty. It reports whether the API server has accepted the pod.
-func (c *Cluster) createPod(w *workload, owner *object, name string) bool {
-	if owner != nil && w.Fault == CreationDenied && (c.began || w.FaultEverywhere) {
-		c.denyCreation(w, owner, name)
-		return false
-	}
-
-	p := &pod{workload: w, owner: owner, revision: w.revision}
-	p.ObjectMeta = metav1.ObjectMeta{
-		Namespace: w.Namespace, Name: name, UID: c.newUID(), CreationTimestamp: metav1.NewTime(c.now), Labels: map[string]string{"app": w.Name},
-	}
-	if owner != nil {
-		owner.failure, w.createFailures = "", 0
-		p.OwnerReferences = owner.references()
-		p.labelFor(owner)
-	}
-
-	for p.Name == "" || c.findPod(p.Namespace, p.Name) != nil {
-		p.GenerateName = owner.name + "-"
-		p.Name = p.GenerateName + c.randomText(5)
-	}
-
-	p.key = p.Namespace + "/" + p.Name
-	p.Spec = w.podSpec(p.Name, p.revision)
-	p.Status.Phase = corev1.PodPending
-
-	c.pods = slices.Insert(c.pods, c.searchPods(p.key), p)
-	w.pods = append(w.pods, p)
-	c.touch(p)
-	c.whileAlive(p, 10*time.Millisecond, func() { c.schedule(p) })
-
-	return true
-}
-
-// labelFor gives a pod the labels by which its owner knows it.
-func (p *pod) labelFor(owner *object) {
-	switch {
-	case owner.hash != "":
-		p.revision = owner.revision
-		p.Labels["pod-template-hash"] = owner.hash
-	case owner.kind == StatefulSet:
-		p.GenerateName = owner.name + "-"
-		p.Labels["controller-revision-hash"] = owner.name + "-" + p.workload.hash
-		p.Labels["statefulset.kubernetes.io/pod-name"] = p.Name
-	case owner.kind == Job:
-		p.Labels["batch.kubernetes.io/job-name"] = owner.name
-	}
-}
-
-// denyCreation reports a denied pod as its controller does (pkg/controller/controller_utils.go and
-// statefulset/stateful_pod_control.go), which tries again at the pace of client-go's util/workqueue/default_rate_limiters.go.
-func (c *Cluster) denyCreation(w *workload, owner *object, name string) {
-	const denial = `admission webhook "policy.example.com" denied the request: the image is not signed`
-
-	if owner.failure == "" {
-		owner.failure, owner.failedAt = denial, c.now
-	}
-
-	message := "Error creating: " + denial
-	if owner.kind == StatefulSet {
-		message = fmt.Sprintf("create Pod %s in StatefulSet %s failed error: %s", name, owner.name, denial)
-	}
-	about := corev1.ObjectReference{APIVersion: owner.kind.apiVersion(), Kind: string(owner.kind), Namespace: w.Namespace, Name: owner.name, UID: owner.uid}
-	c.warn(about, "FailedCreate", message)
-
-	w.createFailures++
-	c.after(backOff(w.createFailures, 5*time.Millisecond, 1000*time.Second), func() { c.queueSync(w) })
 }

@@ -22,6 +22,16 @@ type pod struct {
 	node     *node
 	gone     bool
 	works    bool // see [Record]
+	// double is the working successor of a released pod that works, and the other way round.
+	double *pod
+
+	isForeign bool
+	// imageOf is the workload whose image the pod runs, and whose faults it has. It may be nil for a foreign pod.
+	imageOf *workload
+
+	isAttached      bool // its claim is attached to its node
+	hasStarted      bool // its program has finished starting
+	lacksDependency bool
 
 	schedulingFailures int
 	scheduleAfter      time.Time
@@ -54,6 +64,16 @@ func (p *pod) isReady() bool {
 	return len(p.Status.ContainerStatuses) > 0 && p.container().Ready
 }
 
+func (p *pod) hasFinished() bool {
+	return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+}
+
+// isAlive reports whether a pod has not been deleted, and has not lost its machine.
+func (p *pod) isAlive() bool {
+	hasLostMachine := p.node != nil && p.node.terminated
+	return !p.gone && p.DeletionTimestamp == nil && !hasLostMachine
+}
+
 // searchPods returns the place of a key among the pods.
 func (c *Cluster) searchPods(key string) int {
 	at, _ := slices.BinarySearchFunc(c.pods, key, func(p *pod, key string) int { return strings.Compare(p.key, key) })
@@ -76,13 +96,13 @@ func (c *Cluster) touch(p *pod) {
 	c.serial++
 	p.ResourceVersion, p.encoded = strconv.Itoa(c.serial), nil
 	c.queueSync(p.workload)
+	c.watchReadiness(p.workload)
 }
 
 // whileAlive calls do after a delay, unless the pod has been deleted or its machine has ended by then.
 func (c *Cluster) whileAlive(p *pod, delay time.Duration, do func()) {
 	c.after(delay, func() {
-		hasLostMachine := p.node != nil && p.node.terminated
-		if !p.gone && p.DeletionTimestamp == nil && !hasLostMachine {
+		if p.isAlive() {
 			do()
 		}
 	})
@@ -114,6 +134,11 @@ func (c *Cluster) setCondition(p *pod, kind corev1.PodConditionType, holds bool,
 
 // setContainer reports the container's state, and the conditions that follow from it (pkg/kubelet/status/generate.go).
 func (c *Cluster) setContainer(p *pod, state corev1.ContainerState, ready bool) {
+	// The containers of a foreign pod share the fate of its first.
+	for i := 1; i < len(p.Status.ContainerStatuses); i++ {
+		p.Status.ContainerStatuses[i].State, p.Status.ContainerStatuses[i].Ready = state, ready
+	}
+
 	status := p.container()
 	if status.Ready != ready {
 		c.note(p.workload, fmt.Sprint(p.Name, " has Ready ", ready))
@@ -124,6 +149,8 @@ func (c *Cluster) setContainer(p *pod, state corev1.ContainerState, ready bool) 
 	switch {
 	case p.Status.Phase == corev1.PodSucceeded:
 		reason = "PodCompleted"
+	case p.Status.Phase == corev1.PodFailed:
+		reason = "PodFailed"
 	case !ready:
 		reason, message = "ContainersNotReady", "containers with unready status: ["+containerName+"]"
 	}
@@ -138,7 +165,10 @@ func (c *Cluster) setWaiting(p *pod, reason, message string) {
 
 // suffers reports whether a fault hits a pod now.
 func (c *Cluster) suffers(p *pod, fault Fault) bool {
-	w := p.workload
+	w := p.imageOf
+	if w == nil {
+		return false
+	}
 
 	hasPassed := w.FaultAttempts > 0 && p.failures >= w.FaultAttempts
 	if w.Fault != fault || hasPassed {
@@ -150,7 +180,9 @@ func (c *Cluster) suffers(p *pod, fault Fault) bool {
 
 func (c *Cluster) admit(p *pod) {
 	p.Status.StartTime = new(metav1.NewTime(c.now))
-	p.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: containerName, Image: p.image()}}
+	for _, container := range p.Spec.Containers {
+		p.Status.ContainerStatuses = append(p.Status.ContainerStatuses, corev1.ContainerStatus{Name: container.Name, Image: container.Image})
+	}
 	c.setCondition(p, corev1.PodInitialized, true, "", "")
 	c.setWaiting(p, "ContainerCreating", "")
 
@@ -160,37 +192,48 @@ func (c *Cluster) admit(p *pod) {
 // prepare sets up a pod's volumes and its sandbox. Their failures show only in events
 // (pkg/volume/util/operationexecutor/operation_generator.go, pkg/kubelet/kuberuntime/kuberuntime_manager.go).
 func (c *Cluster) prepare(p *pod) {
+	if !c.attach(p) {
+		return
+	}
+
 	// pkg/util/goroutinemap/exponentialbackoff/exponential_backoff.go
 	delay := backOff(p.failures+1, 500*time.Millisecond, 2*time.Minute+2*time.Second)
 
-	var message string
+	missing := c.missingVolume(p)
+	reason, message := MountFails, ""
 	switch {
-	case c.suffers(p, AttachFails):
+	case c.suffers(p, AttachFails) && p.claimName() != "":
+		reason = AttachFails
 		message = `AttachVolume.Attach failed for volume "data" : rpc error: code = Internal desc = Could not attach volume: UnauthorizedOperation`
-	case c.suffers(p, MountFails):
+	case missing != "":
+		message = missing
+	case c.suffers(p, MountFails) && p.hasHostPath():
 		message = `MountVolume.SetUp failed for volume "certs" : hostPath type check failed: /etc/company/certs is not a directory`
 	case c.suffers(p, SandboxFails):
 		message = `Failed to create pod sandbox: rpc error: code = Unknown desc = failed to setup network for sandbox: failed to assign an IP address to container`
-		delay = resync
+		reason, delay = SandboxFails, resync
 	default:
 		c.pull(p)
 		return
 	}
 
 	p.failures++
-	c.warn(p.reference(), string(p.workload.Fault), message)
+	c.warn(p.reference(), string(reason), message)
 	c.whileAlive(p, delay, func() { c.prepare(p) })
 }
 
-// pull gets the image unless the node has it, as the policy IfNotPresent does (pkg/kubelet/images/image_manager.go).
+// pull gets the image unless the node has it. With the policy Always it asks the registry even then, and does not fall back on the
+// node's copy (pkg/kubelet/images/image_manager.go).
 func (c *Cluster) pull(p *pod) {
 	image := p.image()
-	if p.node.images[image] {
+	isInRegistry := !c.suffers(p, ImageNotFound)
+	pullsAlways := p.Spec.Containers[0].ImagePullPolicy == corev1.PullAlways
+	if p.node.images[image] && (isInRegistry || !pullsAlways) {
 		c.startContainer(p)
 		return
 	}
 
-	if !c.suffers(p, ImageNotFound) {
+	if isInRegistry {
 		c.whileAlive(p, p.workload.Pull, func() {
 			p.node.images[image] = true
 			c.startContainer(p)
@@ -213,11 +256,14 @@ func (c *Cluster) pull(p *pod) {
 
 // startContainer creates and starts the container (pkg/kubelet/kuberuntime/kuberuntime_container.go).
 func (c *Cluster) startContainer(p *pod) {
-	if c.suffers(p, CreateContainerError) {
-		const failure = "failed to generate container spec: failed to generate apparmor spec opts: apparmor profile not found company-default"
+	reason, failure := "CreateContainerConfigError", c.missingEnvironment(p)
+	if failure == "" && c.suffers(p, CreateContainerError) {
+		reason, failure = "CreateContainerError", "failed to generate container spec: failed to generate apparmor spec opts: apparmor profile not found company-default"
+	}
 
+	if failure != "" {
 		p.failures++
-		c.setWaiting(p, "CreateContainerError", failure)
+		c.setWaiting(p, reason, failure)
 		c.warn(p.reference(), "Failed", "Error: "+failure)
 		c.whileAlive(p, resync, func() { c.startContainer(p) })
 
@@ -229,41 +275,64 @@ func (c *Cluster) startContainer(p *pod) {
 		p.container().RestartCount++
 	}
 
-	if c.suffers(p, RunContainerError) {
-		const failure = `failed to create containerd task: OCI runtime create failed: error setting cgroup config: no such file or directory`
+	// The images have no program but their entry point.
+	command := p.Spec.Containers[0].Command
+	switch {
+	case c.suffers(p, RunContainerError):
+		c.failToStart(p, "error setting cgroup config: no such file or directory")
+	case len(command) > 0:
+		c.failToStart(p, fmt.Sprintf("runc create failed: unable to start container process: exec: %[1]q: stat %[1]s: no such file or directory", command[0]))
+	default:
+		c.runContainer(p)
+	}
+}
 
-		c.setWaiting(p, "RunContainerError", failure)
-		c.warn(p.reference(), "Failed", "Error: "+failure)
-		c.restart(p, corev1.ContainerStateTerminated{ExitCode: 128, Reason: "StartError", Message: failure, FinishedAt: metav1.NewTime(c.now)})
+// failToStart reports a container that the runtime could not start (containerd:internal/cri/server/container_start.go). With the
+// restart policy Never, its pod has failed (getPhase in pkg/kubelet/kubelet_pods.go).
+func (c *Cluster) failToStart(p *pod, why string) {
+	failure := "failed to create containerd task: OCI runtime create failed: " + why
+	exit := corev1.ContainerStateTerminated{ExitCode: 128, Reason: "StartError", Message: failure, FinishedAt: metav1.NewTime(c.now)}
+	c.warn(p.reference(), "Failed", "Error: "+failure)
 
+	if p.Spec.RestartPolicy == corev1.RestartPolicyNever {
+		c.finish(p, corev1.PodFailed, exit)
 		return
 	}
 
-	c.runContainer(p)
+	c.setWaiting(p, "RunContainerError", failure)
+	c.restart(p, exit)
 }
 
 func (c *Cluster) runContainer(p *pod) {
 	w, started := p.workload, metav1.NewTime(c.now)
 	c.setContainer(p, corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: started}}, w.NoProbe)
 
-	if c.suffers(p, Crash) {
-		c.whileAlive(p, crashAfter, func() {
-			exit := corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", StartedAt: started, FinishedAt: metav1.NewTime(c.now)}
-			c.setContainer(p, corev1.ContainerState{Terminated: &exit}, false)
-			c.restart(p, exit)
-		})
+	hasCrashed := p.container().RestartCount > 0
+	if c.suffers(p, Crash) || c.suffers(p, CrashLater) && hasCrashed {
+		c.whileAlive(p, crashAfter, func() { c.crash(p, started) })
 		return
 	}
 
 	if w.NoProbe {
-		p.noteStart(c.now)
+		c.finishStarting(p)
 	} else {
 		c.probe(p, c.now.Add(w.Startup))
 	}
 
 	if w.Kind == Job || w.Kind == CronJob {
-		c.whileAlive(p, w.RunFor, func() { c.complete(p, started) })
+		c.whileAlive(p, w.RunFor, func() {
+			c.finish(p, corev1.PodSucceeded, corev1.ContainerStateTerminated{Reason: "Completed", StartedAt: started, FinishedAt: metav1.NewTime(c.now)})
+		})
 	}
+}
+
+func (c *Cluster) crash(p *pod, started metav1.Time) {
+	p.hasStarted = false
+	p.setWorks(false, c.now)
+
+	exit := corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", StartedAt: started, FinishedAt: metav1.NewTime(c.now)}
+	c.setContainer(p, corev1.ContainerState{Terminated: &exit}, false)
+	c.restart(p, exit)
 }
 
 // restart starts a container again: the first time at once, and then after a back-off (doBackOff in kuberuntime_manager.go).
@@ -273,7 +342,7 @@ func (c *Cluster) restart(p *pod, exit corev1.ContainerStateTerminated) {
 	c.whileAlive(p, time.Second, func() {
 		p.container().LastTerminationState = corev1.ContainerState{Terminated: &exit}
 		if p.failures == 1 {
-			c.startContainer(p)
+			c.pull(p)
 			return
 		}
 
@@ -281,38 +350,21 @@ func (c *Cluster) restart(p *pod, exit corev1.ContainerStateTerminated) {
 		subject := fmt.Sprintf("%s_%s(%s)", p.Name, p.Namespace, p.UID)
 		c.setWaiting(p, "CrashLoopBackOff", fmt.Sprintf("back-off %s restarting failed container=%s pod=%s", delay, containerName, subject))
 		c.warn(p.reference(), "BackOff", fmt.Sprintf("Back-off restarting failed container %s in pod %s", containerName, subject))
-		c.whileAlive(p, delay, func() { c.startContainer(p) })
+		c.whileAlive(p, delay, func() { c.pull(p) })
 	})
 }
 
-// probe runs the readiness probe until it succeeds. A pod that is merely slow gets the same events as one that never will be ready
-// (pkg/kubelet/prober/prober.go).
-func (c *Cluster) probe(p *pod, readyAt time.Time) {
-	if p.Status.Phase != corev1.PodRunning {
+// finish ends a pod for good, which frees its share of the node.
+func (c *Cluster) finish(p *pod, phase corev1.PodPhase, exit corev1.ContainerStateTerminated) {
+	if p.hasFinished() {
 		return
 	}
 
-	delay := min(probePeriod, readyAt.Sub(c.now))
-	if delay <= 0 && !c.suffers(p, NeverReady) {
-		c.setContainer(p, p.container().State, true)
-		p.noteStart(c.now)
-		return
-	}
-
-	if delay <= 0 {
-		delay = probePeriod
-	}
-	c.warn(p.reference(), "Unhealthy", "Readiness probe failed: HTTP probe failed with statuscode: 503")
-	c.whileAlive(p, delay, func() { c.probe(p, readyAt) })
-}
-
-func (c *Cluster) complete(p *pod, started metav1.Time) {
-	p.Status.Phase = corev1.PodSucceeded
-	exit := corev1.ContainerStateTerminated{Reason: "Completed", StartedAt: started, FinishedAt: metav1.NewTime(c.now)}
+	p.Status.Phase, p.hasStarted = phase, false
 	c.setContainer(p, corev1.ContainerState{Terminated: &exit}, false)
-	p.setWorks(false)
+	p.setWorks(false, c.now)
 
-	p.owner.succeeded++
+	c.countForJob(p)
 	p.reserve(-1)
 	c.retryUnschedulable()
 }
@@ -320,7 +372,7 @@ func (c *Cluster) complete(p *pod, started metav1.Time) {
 // deletePod begins a graceful deletion. A pod without a node, or one that has finished, is gone at once (CheckGracefulDelete in
 // pkg/registry/core/pod/strategy.go). Any other stays as it is, even Ready, until its container has stopped.
 func (c *Cluster) deletePod(p *pod) {
-	if p.node == nil || p.Status.Phase == corev1.PodSucceeded {
+	if p.node == nil || p.hasFinished() {
 		c.removePod(p)
 		return
 	}
@@ -329,11 +381,16 @@ func (c *Cluster) deletePod(p *pod) {
 	}
 
 	c.note(p.workload, p.Name+" terminates on "+p.node.name)
+	c.countForJob(p)
 	grace := *p.Spec.TerminationGracePeriodSeconds
 	p.DeletionGracePeriodSeconds = &grace
 	p.DeletionTimestamp = new(metav1.NewTime(c.now.Add(time.Duration(grace) * time.Second)))
-	p.setWorks(false)
+	p.setWorks(false, c.now)
 	c.touch(p)
+
+	if p.workload.SpreadByHost {
+		c.retryUnschedulable()
+	}
 
 	shutdown := time.Second
 	if len(p.Status.ContainerStatuses) > 0 && p.container().State.Running != nil {
@@ -350,8 +407,11 @@ func (c *Cluster) removePod(p *pod) {
 	if p.gone {
 		return
 	}
+	if p.DeletionTimestamp == nil && !p.hasFinished() {
+		c.countForJob(p)
+	}
 	p.gone = true
-	p.setWorks(false)
+	p.setWorks(false, c.now)
 
 	at := c.searchPods(p.key)
 	c.pods = slices.Delete(c.pods, at, at+1)
@@ -363,7 +423,7 @@ func (c *Cluster) removePod(p *pod) {
 	}
 
 	p.node.pods = without(p.node.pods, p)
-	if p.Status.Phase != corev1.PodSucceeded {
+	if !p.hasFinished() {
 		p.reserve(-1)
 		c.retryUnschedulable()
 	}

@@ -7,10 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
 type jsonObject = map[string]any
@@ -42,41 +39,11 @@ func (w *workload) selector() *metav1.LabelSelector {
 	return &metav1.LabelSelector{MatchLabels: map[string]string{"app": w.Name}}
 }
 
-func (w *workload) podSpec(pod string, revision int) corev1.PodSpec {
-	container := corev1.Container{
-		Name: containerName, Image: fmt.Sprintf("registry.example.com/%s:v%d", w.Name, revision), ImagePullPolicy: corev1.PullIfNotPresent,
-		Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceCPU: *resource.NewMilliQuantity(w.MilliCPU, resource.DecimalSI)}},
-	}
-	if !w.NoProbe {
-		handler := corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: "/ready", Port: intstr.FromInt32(8080)}}
-		container.ReadinessProbe = &corev1.Probe{ProbeHandler: handler, PeriodSeconds: int32(probePeriod.Seconds()), FailureThreshold: 3}
-	}
-
-	spec := corev1.PodSpec{
-		Containers: []corev1.Container{container}, NodeSelector: w.NodeSelector, RestartPolicy: corev1.RestartPolicyAlways,
-		TerminationGracePeriodSeconds: new(max(corev1.DefaultTerminationGracePeriodSeconds, int64(w.Shutdown.Seconds()))),
-	}
-	if w.Kind == Job || w.Kind == CronJob {
-		spec.RestartPolicy = corev1.RestartPolicyOnFailure
-	}
-	if w.Kind == DaemonSet || w.ToleratesAll {
-		spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
-	}
-	if w.OnePerNode {
-		terms := []corev1.PodAffinityTerm{{LabelSelector: w.selector(), TopologyKey: corev1.LabelHostname}}
-		spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: terms}}
-	}
-	if w.VolumeZone != "" {
-		claim := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-" + pod}
-		spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: claim}}}
-	}
-
-	return spec
-}
-
 // objects returns a workload's objects of a kind.
 func (w *workload) objects(kind Kind) []*object {
 	switch {
+	case w.deleted:
+		return nil
 	case w.Kind == kind:
 		return []*object{w.top}
 	case len(w.children) > 0 && w.children[0].kind == kind:
@@ -89,7 +56,7 @@ func (w *workload) objects(kind Kind) []*object {
 // podsOf returns the active pods that an object owns, directly or not.
 func (w *workload) podsOf(o *object) []*pod {
 	if o == w.top {
-		return w.activePods(nil)
+		return w.controlledPods()
 	}
 
 	return w.activePods(o)
@@ -104,7 +71,7 @@ func (w *workload) metadata(o *object) metav1.ObjectMeta {
 		meta.OwnerReferences = o.parent.references()
 	}
 	if o.hash != "" {
-		meta.Labels["pod-template-hash"] = o.hash
+		meta.Labels[hashLabel] = o.hash
 		meta.Annotations = map[string]string{"deployment.kubernetes.io/revision": strconv.Itoa(o.revision)}
 	}
 
@@ -127,31 +94,34 @@ func (w *workload) render(o *object) jsonObject {
 		}
 	}
 
-	template := corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: w.selector().MatchLabels}, Spec: w.podSpec(w.Name, revision)}
-	spec := jsonObject{"replicas": o.replicas, "selector": w.selector(), "template": template}
+	template := w.template(o, revision)
+	spec := jsonObject{"replicas": o.replicas, "selector": metav1.LabelSelector{MatchLabels: template.Labels}, "template": template}
 	status := jsonObject{"observedGeneration": o.generation, "replicas": len(pods), "readyReplicas": ready, "availableReplicas": ready}
 
 	switch o.kind {
 	case Deployment:
-		surge, unavailable := w.rolloutLimits()
-		spec["strategy"] = jsonObject{"type": "RollingUpdate", "rollingUpdate": jsonObject{"maxSurge": surge, "maxUnavailable": unavailable}}
+		spec["strategy"] = w.strategy()
 		status["updatedReplicas"], status["conditions"] = updated, replicaFailure(w.children...)
 	case ReplicaSet:
 		status["conditions"] = replicaFailure(o)
 	case StatefulSet:
 		spec["podManagementPolicy"] = "OrderedReady"
+		if w.Parallel {
+			spec["podManagementPolicy"] = "Parallel"
+		}
+		if w.hasClaim {
+			spec["volumeClaimTemplates"] = []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: claimVolume}, Spec: w.claimSpec()}}
+		}
+		spec["serviceName"] = w.Name
 		status["updatedReplicas"], status["updateRevision"] = updated, w.Name+"-"+w.hash
 	case DaemonSet:
 		delete(spec, "replicas")
 		status = jsonObject{"observedGeneration": o.generation, "desiredNumberScheduled": w.Replicas, "currentNumberScheduled": len(pods), "numberReady": ready}
 	case Job:
-		spec = jsonObject{"parallelism": o.replicas, "completions": o.replicas, "template": template}
-		status = jsonObject{"active": len(pods), "ready": ready, "succeeded": o.succeeded}
-		if o.succeeded >= o.replicas {
-			status["conditions"] = []jsonObject{{"type": "Complete", "status": "True"}}
-		}
+		spec, status = w.jobSpec(o.replicas, template), w.jobStatus(o)
 	case CronJob:
-		spec, status = jsonObject{"schedule": "@every " + w.Every.String()}, jsonObject{}
+		spec = jsonObject{"schedule": "@every " + w.Every.String(), "suspend": false, "jobTemplate": jsonObject{"spec": w.jobSpec(1, template)}}
+		status = w.cronJobStatus()
 	case Custom:
 		spec, status = jsonObject{"replicas": o.replicas}, jsonObject{"phase": "Running"}
 		if w.HidesReplicas {
@@ -160,6 +130,23 @@ func (w *workload) render(o *object) jsonObject {
 	}
 
 	return jsonObject{"apiVersion": o.kind.apiVersion(), "kind": o.kind, "metadata": w.metadata(o), "spec": spec, "status": status}
+}
+
+func (w *workload) strategy() jsonObject {
+	if w.Recreate {
+		return jsonObject{"type": "Recreate"}
+	}
+
+	limits := jsonObject{"maxSurge": w.MaxSurge, "maxUnavailable": w.MaxUnavailable}
+	if w.MaxSurge == 0 && w.MaxUnavailable == 0 {
+		limits = jsonObject{"maxSurge": "25%", "maxUnavailable": "25%"}
+	}
+
+	return jsonObject{"type": "RollingUpdate", "rollingUpdate": limits}
+}
+
+func (w *workload) referenceTo(o *object) corev1.ObjectReference {
+	return corev1.ObjectReference{APIVersion: o.kind.apiVersion(), Kind: string(o.kind), Namespace: w.Namespace, Name: o.name, UID: o.uid}
 }
 
 // replicaFailure returns the condition of a ReplicaSet that cannot create a pod (pkg/controller/replicaset/replica_set_utils.go),
@@ -184,27 +171,6 @@ func (w *workload) renderScale(o *object) jsonObject {
 		"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": metav1.ObjectMeta{Namespace: w.Namespace, Name: o.name, UID: o.uid},
 		"spec": jsonObject{"replicas": o.replicas}, "status": jsonObject{"replicas": len(w.podsOf(o)), "selector": "app=" + w.Name},
 	}
-}
-
-// budget returns a workload's PodDisruptionBudget with its current status (pkg/controller/disruption/disruption.go).
-func (w *workload) budget() policyv1.PodDisruptionBudget {
-	b := policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: w.Name}}
-	b.Spec.Selector = w.selector()
-
-	expected, desired := len(w.pods), w.Budget.MinAvailable
-	if desired > 0 {
-		b.Spec.MinAvailable = new(intstr.FromInt(desired))
-	} else {
-		b.Spec.MaxUnavailable = new(intstr.FromInt(w.Budget.MaxUnavailable))
-		expected, desired = w.Replicas, max(0, w.Replicas-w.Budget.MaxUnavailable)
-	}
-
-	healthy := countReady(w.activePods(nil))
-	b.Status = policyv1.PodDisruptionBudgetStatus{
-		ExpectedPods: int32(expected), DesiredHealthy: int32(desired), CurrentHealthy: int32(healthy), DisruptionsAllowed: int32(max(0, healthy-desired)),
-	}
-
-	return b
 }
 
 type eventKey struct {

@@ -21,8 +21,8 @@ type node struct {
 
 	labels     map[string]string
 	cordoned   bool
-	tainted    bool // with NoSchedule or NoExecute, or not Ready
-	softTaints int  // PreferNoSchedule
+	taints     []corev1.Taint // with NoSchedule or NoExecute
+	softTaints int            // PreferNoSchedule
 	maxPods    int
 	milliCPU   int64
 
@@ -74,17 +74,18 @@ func (n *node) update(object *corev1.Node) (changed bool) {
 	before := *n
 	n.labels, n.cordoned = object.Labels, object.Spec.Unschedulable
 
-	n.tainted, n.softTaints = false, 0
+	n.taints, n.softTaints = nil, 0
 	for _, taint := range object.Spec.Taints {
 		if taint.Effect == corev1.TaintEffectPreferNoSchedule {
 			n.softTaints++
 		} else {
-			n.tainted = true
+			n.taints = append(n.taints, corev1.Taint{Key: taint.Key, Value: taint.Value, Effect: taint.Effect})
 		}
 	}
 	for _, condition := range object.Status.Conditions {
 		if condition.Type == corev1.NodeReady && condition.Status != corev1.ConditionTrue {
-			n.tainted = true // pkg/controller/nodelifecycle/node_lifecycle_controller.go
+			// pkg/controller/nodelifecycle/node_lifecycle_controller.go
+			n.taints = append(n.taints, corev1.Taint{Key: corev1.TaintNodeNotReady, Effect: corev1.TaintEffectNoSchedule})
 		}
 	}
 
@@ -98,7 +99,7 @@ func (n *node) update(object *corev1.Node) (changed bool) {
 
 	sameRoom := n.maxPods == before.maxPods && n.milliCPU == before.milliCPU
 
-	return n.cordoned != before.cordoned || n.tainted != before.tainted || !sameRoom || !maps.Equal(n.labels, before.labels)
+	return n.cordoned != before.cordoned || !slices.Equal(n.taints, before.taints) || !sameRoom || !maps.Equal(n.labels, before.labels)
 }
 
 // removeNode forgets a deleted Node. Its pods stay for the quarantine of pkg/controller/podgc/gc_controller.go.
@@ -146,40 +147,6 @@ func (n *node) hasLabels(selector map[string]string) bool {
 	return true
 }
 
-// The reasons of the scheduler's filters, from pkg/scheduler/framework/plugins.
-const (
-	reasonCordoned     = "node(s) were unschedulable"
-	reasonTainted      = "node(s) had untolerated taint(s)"
-	reasonSelector     = "node(s) didn't match Pod's node affinity/selector"
-	reasonPods         = "Too many pods"
-	reasonCPU          = "Insufficient cpu"
-	reasonVolume       = "node(s) didn't match PersistentVolume's node affinity"
-	reasonAntiAffinity = "node(s) didn't match pod anti-affinity rules"
-)
-
-// filter returns why a workload's pod does not fit on a node, or "". As in Kubernetes only the first filter that fails is heard, in
-// the order of pkg/scheduler/apis/config/v1/default_plugins.go.
-func (n *node) filter(w *workload) string {
-	switch {
-	case n.cordoned && !w.ToleratesAll:
-		return reasonCordoned
-	case n.tainted && !w.ToleratesAll:
-		return reasonTainted
-	case !n.hasLabels(w.NodeSelector):
-		return reasonSelector
-	case n.usedPods >= n.maxPods:
-		return reasonPods
-	case n.usedMilliCPU+w.MilliCPU > n.milliCPU:
-		return reasonCPU
-	case w.VolumeZone != "" && n.labels[corev1.LabelTopologyZone] != w.VolumeZone:
-		return reasonVolume
-	case w.OnePerNode && n.podsOf[w] > 0:
-		return reasonAntiAffinity
-	}
-
-	return ""
-}
-
 // schedule binds a pod to the best node, or reports why it fits on none.
 func (c *Cluster) schedule(p *pod) {
 	if p.node != nil {
@@ -188,8 +155,9 @@ func (c *Cluster) schedule(p *pod) {
 
 	var feasible []*node
 	reasons := map[string]int{}
+	demands := c.demandsOf(p)
 	for _, n := range c.nodes {
-		reason := n.filter(p.workload)
+		reason := demands.filter(n)
 		if reason == "" {
 			feasible = append(feasible, n)
 		} else {
@@ -227,7 +195,7 @@ func describeMisfit(nodes int, reasons map[string]int) string {
 		return "no nodes available to schedule pods"
 	}
 
-	occupied := reasons[reasonPods] + reasons[reasonCPU] + reasons[reasonAntiAffinity]
+	occupied := reasons[reasonPods] + reasons[reasonCPU] + reasons[reasonSpread] + reasons[reasonAntiAffinity]
 	preemption := map[string]int{"No preemption victims found for incoming pod": occupied, "Preemption is not helpful for scheduling": nodes - occupied}
 
 	return describeReasons(nodes, reasons) + " preemption: " + describeReasons(nodes, preemption)

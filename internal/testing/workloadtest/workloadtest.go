@@ -8,6 +8,8 @@
 // costs nothing in a synctest bubble. Files that comments cite are those of Kubernetes v1.34.3. Errors of container runtimes,
 // network plugins and volume drivers are examples, since Kubernetes only passes them on.
 //
+// A client may patch the metadata of pods, and create pods of its own, which are called foreign here.
+//
 // It has no watches, no preemption and no init containers, and its workloads are outside kube-system.
 package workloadtest
 
@@ -55,7 +57,25 @@ type Workload struct {
 	NodeSelector map[string]string // default none
 	OnePerNode   bool              // required anti-affinity by hostname
 	ToleratesAll bool              // every taint, and so a cordon too
-	VolumeZone   string            // the zone of each pod's PersistentVolume; default no volume
+	SpreadByHost bool              // a topology spread constraint by hostname, with maxSkew 1 and DoNotSchedule
+	Annotations  map[string]string // of each pod; default none
+
+	// VolumeZone is the zone of the PersistentVolume that each pod claims. Default: any zone.
+	VolumeZone string
+	// ReadWriteOnce gives the pods a claim that only one node can attach. The pods of a StatefulSet or Custom resource each have
+	// such a claim if they have any. Those of other kinds share one, which is ReadWriteMany by default.
+	ReadWriteOnce bool
+	// UsesConfig makes each pod mount a ConfigMap, and take its environment from a Secret. Both have the workload's name.
+	UsesConfig bool
+	// FullQuota gives the namespace a ResourceQuota for as many pods as it has at [Start].
+	FullQuota   bool
+	PullsAlways bool // the image pull policy is Always; default IfNotPresent
+
+	// DependsOn is the key of a workload that the readiness probe connects to. It fails while that one has no ready pod.
+	DependsOn string
+	// HasLeader makes only the pod that holds a lock ready. The others are standbys. It implies Parallel.
+	HasLeader bool
+	Parallel  bool // is the pod management policy of a StatefulSet; default OrderedReady
 
 	Pull     time.Duration // to pull the image on a node that lacks it; default 0
 	Startup  time.Duration // from the container's start until it is ready; default 0
@@ -69,7 +89,12 @@ type Workload struct {
 	FaultEverywhere bool
 	// FaultAttempts limits the fault to a pod's first attempts. Default 0: it lasts. [NeverReady] ignores it.
 	FaultAttempts int
+	// WorksFor is how long a pod with the fault [CrashLater] works.
+	WorksFor time.Duration
 
+	Recreate bool // is the strategy of a Deployment; default RollingUpdate
+	// ServiceSelectsHash makes the Service of a Deployment select by pod-template-hash too.
+	ServiceSelectsHash bool
 	// MaxSurge and MaxUnavailable are those of a Deployment, in pods. If both are 0, both are 25 %.
 	MaxSurge, MaxUnavailable int
 	// RolloutEvery is the time between two new images of a Deployment or StatefulSet. Default never.
@@ -79,6 +104,8 @@ type Workload struct {
 
 	RunFor time.Duration // until a pod of a Job or CronJob has succeeded
 	Every  time.Duration // between two Jobs of a CronJob; required there
+	// BackoffLimit is how many pods of a Job may fail or be deleted before the Job fails. Default 6.
+	BackoffLimit *int
 
 	HidesReplicas bool // a Custom resource has no spec.replicas
 	HasScale      bool // a Custom resource has the subresource scale
@@ -104,7 +131,9 @@ const (
 	// ImageNotFound removes the image from its registry. It also hits an old node that has never pulled the image.
 	ImageNotFound Fault = "ImageNotFound"
 	// Crash ends the container three seconds after each start.
-	Crash                Fault = "Crash"
+	Crash Fault = "Crash"
+	// CrashLater lets a pod become ready and work for [Workload.WorksFor]. From then on it is like [Crash].
+	CrashLater           Fault = "CrashLater"
 	NeverReady           Fault = "NeverReady"
 	SandboxFails         Fault = "FailedCreatePodSandBox"
 	MountFails           Fault = "FailedMount"
@@ -113,6 +142,9 @@ const (
 	RunContainerError    Fault = "RunContainerError"
 	// CreationDenied makes a webhook deny each pod after [Start], whatever its node would be.
 	CreationDenied Fault = "FailedCreate"
+	// ConfigMapDeleted and SecretDeleted delete that object at [Start], which hits every node. They imply [Workload.UsesConfig].
+	ConfigMapDeleted Fault = "ConfigMapDeleted"
+	SecretDeleted    Fault = "SecretDeleted"
 )
 
 // Cluster is a cluster's API with simulated workloads. It is safe for concurrent use, and an [http.RoundTripper].
@@ -128,7 +160,9 @@ type Cluster struct {
 	serial int // of UIDs, resource versions and entries of the agenda
 
 	workloads     []*workload
-	nodes         []*node // that are registered, in the order of their arrival
+	dependents    map[string][]*workload // by the key of their dependency
+	podQuotas     map[string]int         // by namespace
+	nodes         []*node                // that are registered, in the order of their arrival
 	nodeByName    map[string]*node
 	pods          []*pod // sorted by key
 	unschedulable []*pod
@@ -148,6 +182,7 @@ func Start(server *kubetest.Server, seed uint64, workloads ...Workload) *Cluster
 	c := &Cluster{
 		server: server, now: time.Now().Add(-age), random: rand.New(rand.NewPCG(seed, 100)),
 		nodeByName: map[string]*node{}, eventByKey: map[eventKey]*corev1.Event{},
+		dependents: map[string][]*workload{}, podQuotas: map[string]int{},
 	}
 	c.mux = c.routes()
 	server.WatchNodes(c.observeNode)
@@ -164,6 +199,12 @@ func Start(server *kubetest.Server, seed uint64, workloads ...Workload) *Cluster
 	for _, w := range c.workloads {
 		w.record.ReadyAtStart = w.record.Ready
 		w.record.LeastReady = w.record.Ready
+		w.record.MostPods = len(w.activePods(nil))
+		w.record.LongestDown, w.downSince = 0, time.Time{}
+
+		if w.FullQuota {
+			c.podQuotas[w.Namespace] = c.countForQuota(w.Namespace)
+		}
 	}
 
 	return c
@@ -190,7 +231,18 @@ func (c *Cluster) Rollout(key string) {
 // SetFault changes the fault of a workload, or ends it with "". Each pod notices that at its next attempt.
 func (c *Cluster) SetFault(key string, fault Fault) {
 	defer c.enter()()
-	c.mustFind(key).Fault = fault
+	c.mustFind(key).setFault(fault)
+}
+
+// Delete deletes a workload's top object and its budget. The garbage collector then deletes the pods that have no owner left.
+func (c *Cluster) Delete(key string) {
+	defer c.enter()()
+
+	w := c.mustFind(key)
+	c.note(w, "deleted")
+	w.deleted, w.Replicas, w.Budget = true, 0, nil
+	w.settleAccount()
+	c.queueClaim(w)
 }
 
 // DeleteBudget deletes the PodDisruptionBudget of a workload, if it has one.
@@ -219,14 +271,23 @@ func (c *Cluster) enter() (leave func()) {
 	return c.mu.Unlock
 }
 
-func (c *Cluster) mustFind(key string) *workload {
+func (c *Cluster) find(key string) *workload {
 	for _, w := range c.workloads {
 		if w.Key() == key {
 			return w
 		}
 	}
 
-	panic("workloadtest: there is no workload " + key)
+	return nil
+}
+
+func (c *Cluster) mustFind(key string) *workload {
+	w := c.find(key)
+	if w == nil {
+		panic("workloadtest: there is no workload " + key)
+	}
+
+	return w
 }
 
 func (c *Cluster) newUID() types.UID {
