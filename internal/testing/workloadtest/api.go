@@ -75,6 +75,7 @@ func (c *Cluster) routes() *http.ServeMux {
 		handle("GET /api/v1"+scope+"events", c.listEvents)
 		handle("GET /apis/policy/v1"+scope+"poddisruptionbudgets", c.listBudgets)
 		handle("GET /api/v1"+scope+"services", c.listServices)
+		handle("GET /api/v1"+scope+"persistentvolumeclaims", c.listClaims)
 	}
 	handle("GET /api/v1/namespaces/{ns}/configmaps/{name}", c.getConfigMap)
 	handle("GET /api/v1/namespaces/{ns}/secrets/{name}", c.getSecret)

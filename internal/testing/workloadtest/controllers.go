@@ -218,6 +218,8 @@ func (c *Cluster) syncReplicas(w *workload, owner *object) {
 		}
 	}
 
+	owner.failure = "" // a sync without an error ends the condition ReplicaFailure
+
 	if len(active) > want {
 		w.sortForDeletion(active)
 		for _, p := range active[:len(active)-want] {

@@ -232,6 +232,7 @@ func TestWhatAPodNamesCanBeRead(t *testing.T) {
 		wantIn(t, c, "/api/v1/namespaces/shop/configmaps/web", `"kind":"ConfigMap"`)
 		wantIn(t, c, "/api/v1/namespaces/shop/secrets/web", `"reason":"NotFound"`)
 		wantIn(t, c, "/api/v1/namespaces/shop/persistentvolumeclaims/data-web-0", "ReadWriteOnce")
+		wantIn(t, c, "/api/v1/namespaces/shop/persistentvolumeclaims", "data-web-0")
 		wantIn(t, c, "/api/v1/namespaces/shop/services", `"selector":{"app":"web"}`)
 		wantIn(t, c, "/apis/batch/v1/cronjobs", "lastSuccessfulTime")
 	})

@@ -108,28 +108,45 @@ func (w *workload) claimSpec() corev1.PersistentVolumeClaimSpec {
 	return corev1.PersistentVolumeClaimSpec{AccessModes: []corev1.PersistentVolumeAccessMode{mode}}
 }
 
-func (c *Cluster) getClaim(r *http.Request) any {
-	meta := metav1.ObjectMeta{Namespace: r.PathValue("ns"), Name: r.PathValue("name")}
+// claims returns the claims in a namespace, or in all for "". Those of pods that have been scaled away stay.
+func (c *Cluster) claims(namespace string) []corev1.PersistentVolumeClaim {
+	q := query{namespace: namespace}
 
+	var claims []corev1.PersistentVolumeClaim
 	for _, w := range c.workloads {
-		if !w.hasClaim || w.Namespace != meta.Namespace {
+		if !w.hasClaim || !q.covers(w.Namespace) {
 			continue
 		}
 
-		for ordinal := range max(1, w.Replicas, w.record.MostPods) {
-			if w.claimOf(w.nameOf(ordinal)) != meta.Name {
-				continue
-			}
+		count := 1
+		if w.hasClaimPerPod() {
+			count = max(w.Replicas, w.record.MostPods)
+		}
 
-			spec := w.claimSpec()
-			spec.VolumeName = "pvc-" + meta.Name
-			status := corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, AccessModes: spec.AccessModes}
-
-			return jsonObject{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": meta, "spec": spec, "status": status}
+		for ordinal := range count {
+			claim := corev1.PersistentVolumeClaim{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PersistentVolumeClaim"}, Spec: w.claimSpec()}
+			claim.Namespace, claim.Name = w.Namespace, w.claimOf(w.nameOf(ordinal))
+			claim.Spec.VolumeName = "pvc-" + claim.Name
+			claim.Status = corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, AccessModes: claim.Spec.AccessModes}
+			claims = append(claims, claim)
 		}
 	}
 
-	return apierrors.NewNotFound(schema.GroupResource{Resource: "persistentvolumeclaims"}, meta.Name)
+	return claims
+}
+
+func (c *Cluster) listClaims(r *http.Request) any {
+	return corev1.PersistentVolumeClaimList{Items: c.claims(r.PathValue("ns"))}
+}
+
+func (c *Cluster) getClaim(r *http.Request) any {
+	for _, claim := range c.claims(r.PathValue("ns")) {
+		if claim.Name == r.PathValue("name") {
+			return claim
+		}
+	}
+
+	return apierrors.NewNotFound(schema.GroupResource{Resource: "persistentvolumeclaims"}, r.PathValue("name"))
 }
 
 // attach reports whether a pod's ReadWriteOnce volume can be on its node. While a pod on another node has it, even one that is
