@@ -72,7 +72,10 @@ func TestTheDemoInATerminal(t *testing.T) {
 	wantOnScreen(t, term.Lines(), `^PLAN `, `4\. Clean up`, `^BEFORE YOU START`, `Muster first edits 1 spec`, `Every pod restarts\. Do not run kops update`, toStart)
 	term.Type(clusterName + "\n")
 	term.Expect(aboutAWorkload)
-	wantOnScreen(t, term.Lines(), `^Stopped in step 7`, `shop/reports`, `not\s+found`, `Muster has put back`, `^  retry `, `^  ignore `, `^  stop `, aboutAWorkload)
+	wantOnScreen(t, term.Lines(), `^Stopped in step 7`, `Muster has put back`, `^Deployment shop/reports`, `not\s+found`, `^  retry `, `^  ignore `, `^  stop `, aboutAWorkload)
+	if screen := strings.Join(term.Lines(), "\n"); strings.Count(screen, "registry.example.com") != 1 {
+		t.Errorf("the reason is not on the screen once:\n%s", screen)
+	}
 	term.Type("retry\n")
 	term.Expect(`/later\]$`)
 	wantOnScreen(t, term.Lines(), `^Both workloads have their pods, as before the run`, `Kept in the spec.*spec\.maxSize`, `/later\]$`)
@@ -130,7 +133,7 @@ func TestEachAnswerAboutAWorkloadThatCannotStart(t *testing.T) {
 
 	term.Type("migrate\n")
 	term.Expect(`^Continue\?`)
-	wantOnScreen(t, term.Lines(), `^atlas\.k8s\.local: Stopped`, `as of the stop: `, `2 of 3`, `Muster has put back`, `ready again`, `from the operator's machine`)
+	wantOnScreen(t, term.Lines(), `^atlas\.k8s\.local: Stopped`, `^WORKLOAD, as of `, `^Deployment shop/reports`, `not\s+found`, `^This is not urgent`)
 	term.Type("yes\n")
 	agreeUntil(term, aboutAWorkload)
 	term.Type("ignore\n")

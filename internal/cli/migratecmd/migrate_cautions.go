@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/show/explain"
 	"github.com/muster-dev/muster/internal/migrate/show/tested"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
@@ -92,6 +93,9 @@ func (m *migration) cautionsOf(v verdict.Verdict, file plan.File, nodes map[stri
 	}
 	for _, d := range file.Headline().Downtime {
 		all = append(all, caution{severity: audit.High, text: "API downtime: " + d.Description})
+	}
+	if !m.flags.OperatorApplies(p.Via) {
+		all = append(all, caution{severity: audit.Medium, text: explain.ExtraPods, staysOnScreen: true})
 	}
 	return append(all, caution{severity: audit.High, text: "Every pod restarts. Do not run kops update or your pipelines until the end"})
 }

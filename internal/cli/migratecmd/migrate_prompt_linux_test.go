@@ -83,7 +83,7 @@ func wantInOrder(t *testing.T, text string, parts ...string) {
 func TestWhatTheOperatorConsentsToIsOnTheScreenWithThePrompt(t *testing.T) {
 	screen, above := showPrompt(t, proposalWithWarnings())
 	wantInOrder(t, screen, "PLAN gossip -> None", "The nodes' roles lose 2 IAM actions", "BEFORE YOU START",
-		"! Untested: ", "! There is no usable etcd backup", "m5.large -> t3.micro (MU705).",
+		"- Deployments' pods briefly run twice. Muster creates short-lived trial pods.", "! Untested: ", "! There is no usable etcd backup", "m5.large -> t3.micro (MU705).",
 		"! API downtime: about", "! Every pod restarts. Do not run kops update", "Type the cluster's name")
 	wantInOrder(t, above+" "+screen, "WARNINGS", "backups/etcd/events", "fix: find out why etcd-manager takes none", "--dry-run -v")
 	if n := strings.Count(above+screen, "MU752"); n != 1 {

@@ -41,7 +41,11 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 	case !m.mayChange():
 		return m.showWithoutChange(ctx, view)
 	}
-	view.printFacts(besideQuestion(m.s))
+	if m.yes && view.stop.Cause == runstate.CauseWorkload { // the operator has read that stop, and has decided
+		view.printHeadline(m.s.Out)
+	} else {
+		view.printFacts(besideQuestion(m.s))
+	}
 	if err := m.findKopsToResume(ctx, at.history); err != nil {
 		return err
 	}
@@ -196,8 +200,8 @@ func (m *migration) askToContinue(ctx context.Context, view statusView, approves
 func (m *migration) proceed(ctx context.Context, r openRun, consent runner.Consent) error {
 	cfg := r.Config()
 	result, err := m.runAcrossLogins(ctx, m.s, r, consent)
-	if err == nil && result.Stop.Cause == runstate.CauseWorkload && question.CanAsk(m.s) && !m.yes {
-		return m.askAboutWorkloads(ctx, result, cfg)
+	if m.asksAboutWorkloads(m.s, result, err) {
+		return m.askAndMigrateOn(ctx, result, cfg)
 	}
 
 	asks := result.Prompt != nil && cfg.EndForApproval
@@ -219,10 +223,7 @@ func (m *migration) proceed(ctx context.Context, r openRun, consent runner.Conse
 		view.printFacts(besideQuestion(m.s))
 		err = m.askAndProceed(ctx, view)
 	}
-	if _, waits := errors.AsType[console.Findings](err); err == nil || waits {
-		return err
-	}
-	return &reconcile.UnfinishedError{Err: err} // the other exit codes promise that nothing was changed
+	return asUnfinished(err)
 }
 
 // rollBack shows the rollback of the run, asks, and runs it.
@@ -239,5 +240,5 @@ func (m *migration) rollBack(ctx context.Context, file plan.File) error {
 		return err
 	}
 	defer r.Close()
-	return m.askAndRollBack(ctx, m.s, r, m.postponed)
+	return m.askAndRollBack(m.cmd, m.s, r, m.postponed)
 }

@@ -114,6 +114,12 @@ func (at runState) approve(ctx context.Context, s console.Streams, step plan.Pla
 	if at.hasStarted(step) {
 		return fmt.Sprintf("nothing changed: step %d has already started", step.Number), nil
 	}
+
+	prompt, _ := at.record.ApprovalPrompt()
+	for _, loss := range prompt.Losses() {
+		console.Warnf(s.Err, "%s", loss)
+	}
+
 	if agreed, err := question.DespiteMissingBackup(ctx, question.UnlessRedirected(s), at.store, at.record.Plan, step); !agreed {
 		return "", cmp.Or[error](err, console.Findings{Err: fmt.Errorf("step %d was not approved", step.Number)})
 	}

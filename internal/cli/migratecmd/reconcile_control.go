@@ -72,6 +72,8 @@ type runState struct {
 	record  runstate.Record
 	history runner.History
 	hints   runstate.Commands
+	// kubectl is how printed commands reach the cluster.
+	kubectl shell.Target
 	// foreignArgs are the flags that have to be passed again on this machine, as the journal has them.
 	foreignArgs shell.Line
 	// unsafe is why this release would refuse to resume the run; nil if it would not.
@@ -118,7 +120,24 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 	f.runID = out.record.ID
 	flags := rememberedFlags(withLocalFlags(out.history))
 	f.resumeArgs, out.foreignArgs = flags.args(f.short), flags.foreignArgs()
+
+	out.kubectl = f.Shell()
+	out.kubectl.Kubeconfig, out.kubectl.Context = flags.Kubeconfig, f.Name // as kOps names a context
+	if contexts := flags.named(contextFlag).values; len(contexts) > 0 {
+		out.kubectl.Context = contexts[0]
+	}
+
 	return out, err
+}
+
+// describeStop says how the run leaves the cluster if it goes no further; see [runstate.Record.Stop].
+func (at runState) describeStop(ctx context.Context, outage *journal.Outage, now time.Time) runstate.Stop {
+	stop := at.record.Stop(outage, now)
+	if stop.Cause == "" {
+		return stop
+	}
+
+	return at.record.AddLeftovers(ctx, at.store, stop, at.kubectl)
 }
 
 // newControlCommand returns a command that calls action to steer a migration, such as pause it, and prints the result.

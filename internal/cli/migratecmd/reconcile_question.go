@@ -7,18 +7,25 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 // printFacts prints what stands above the question whether a run shall go on. What speaks against that, or is urgent, comes last.
 func (v statusView) printFacts(w io.Writer) {
-	v.Progress = "" // the rest names the step
-	fmt.Fprintf(w, "%s: %s\n", v.at.status.Cluster, v.Summary())
+	v.printHeadline(w)
 	prompt, awaitsApproval := v.at.record.ApprovalPrompt()
 	awaitsApproval = awaitsApproval && v.State == journal.StateAwaitingApproval
 	var rows runstate.Rows
-	if !awaitsApproval {
+	switch {
+	case len(v.stop.Workloads) > 0: // their table needs the room
+		rows.Add("Current", console.Cell(v.Step))
+		rows.Add("Reason", lists.Map(v.reasons(), console.Cell)...)
+		if v.rollback != nil {
+			rows.Add("Rollback", v.rollback.Summary())
+		}
+	case !awaitsApproval:
 		v.addCurrentStepRows(&rows)
 	}
 	if v.Outage != nil {
@@ -30,10 +37,16 @@ func (v statusView) printFacts(w io.Writer) {
 	}
 	if awaitsApproval {
 		printBriefing(w, prompt.Briefing(v.at.hints))
-	} else if stop := v.stop().String(); stop != "" {
-		fmt.Fprintf(w, "\n%s\n", stop)
+	} else if stop := v.stop.String(); stop != "" {
+		table := runstate.WorkloadTable{Workloads: v.stop.Workloads, AsOf: v.stop.CountedAt, Kubectl: v.at.kubectl}
+		fmt.Fprintf(w, "\n%s\n", joinParagraphs(table.String(), stop))
 	}
 	fmt.Fprintln(w)
+}
+
+func (v statusView) printHeadline(w io.Writer) {
+	v.Progress = "" // what follows names the step
+	fmt.Fprintf(w, "%s: %s\n", v.at.status.Cluster, v.Summary())
 }
 
 func printBriefing(w io.Writer, b runstate.Briefing) {

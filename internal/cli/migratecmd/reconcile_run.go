@@ -80,7 +80,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 		return o.runDry(ctx, s, r)
 	}
 	if o.asks {
-		return o.askAndRollBack(ctx, s, r, func() error { return nil })
+		return o.askAndRollBack(cmd, s, r, func() error { return nil })
 	}
 	statestore.PrintUpgrade(s.Err, console.PageWidth, r.Upgrade())
 	result, err := o.runAcrossLogins(ctx, s, r, r.Consent())

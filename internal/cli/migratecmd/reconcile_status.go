@@ -66,6 +66,13 @@ func (f *runFlags) viewStatus(ctx context.Context, s console.Streams, at runStat
 	}
 
 	view := statusView{RunState: state, at: at, flags: f}
+	if !state.State.Active() && state.State != journal.StateAwaitingApproval {
+		view.stop = at.describeStop(ctx, state.Outage, state.AsOf)
+	}
+	if state.State == journal.StateAwaitingManual && view.stop.Cause != "" { // a process that waits has journaled no end
+		view.stop.Cause = runstate.CauseWaiting
+	}
+
 	if rollback, ok := at.record.Rollback(); ok && state.State != journal.StateDone {
 		view.rollback = &rollback
 	}
@@ -78,6 +85,8 @@ type statusView struct {
 	journal.RunState
 	at    runState
 	flags *runFlags
+	// stop is zero while a process works on the run, and at an approval.
+	stop runstate.Stop
 	// rollback is nil if none applies.
 	rollback *runstate.Rollback
 }
@@ -102,7 +111,7 @@ type statusOutput struct {
 
 func (v statusView) toJSON() statusOutput {
 	st := v.at.status
-	out := statusOutput{Status: st, RunState: v.RunState, Direction: string(st.Pass.Direction), Steps: len(st.Pass.Steps), Done: st.Pass.Done, Stop: v.stop(), Rollback: v.rollback}
+	out := statusOutput{Status: st, RunState: v.RunState, Direction: string(st.Pass.Direction), Steps: len(st.Pass.Steps), Done: st.Pass.Done, Stop: v.stop, Rollback: v.rollback}
 	out.WaitsForApproval, out.Approvals = st.IsAwaitingApproval(), st.Approvals()
 	out.Account = runstate.AccountOf(v.at.record.Entries)
 	if next, ok := st.Next(); ok {
@@ -116,7 +125,7 @@ func (v statusView) toJSON() statusOutput {
 
 // print writes a migration's status for people: its state first, and the commands to type next last.
 func (v statusView) print(w io.Writer) {
-	fmt.Fprintf(w, "%s\n\n", joinParagraphs(v.Summary(), v.stop().String()))
+	fmt.Fprintf(w, "%s\n\n", joinParagraphs(v.Summary(), v.stop.String(), v.describeWorkloads()))
 	var rows runstate.Rows
 	v.addRunAndLockRows(&rows)
 	if v.Outage != nil {
@@ -141,16 +150,12 @@ func (v statusView) print(w io.Writer) {
 	fmt.Fprintln(w, strings.TrimRight(rows.String(), "\n"))
 }
 
-// stop is zero while a process works on the run, and at an approval.
-func (v statusView) stop() runstate.Stop {
-	if v.State.Active() || v.State == journal.StateAwaitingApproval {
-		return runstate.Stop{}
-	}
-	stop := v.at.record.Stop(v.Outage, v.AsOf)
-	if v.State == journal.StateAwaitingManual { // a process that waits has journaled no end
-		stop.Cause = runstate.CauseWaiting
-	}
-	return stop
+// describeWorkloads returns the table of the workloads that have stopped the run; empty if there are none.
+func (v statusView) describeWorkloads() string {
+	table := v.flags.workloadTable(v.stop, v.at.status.Pass.Direction, v.at.kubectl)
+	table.AsOf = v.stop.CountedAt
+
+	return table.String()
 }
 
 // hasLiveOwner reports whether a live process has the cluster's lock.
@@ -211,7 +216,7 @@ func (v statusView) addCurrentStepRows(rows *runstate.Rows) {
 	rows.Add("Working on", v.openActions()...)
 	add("Nodes", v.rollProgress())
 	add("Downtime", v.at.record.Plan.DowntimeOf(next).Description)
-	if !v.stop().Urgent { // the check may not hold any more
+	if !v.stop.Urgent { // the check may not hold any more
 		add("Last passed", v.lastVerified())
 	}
 	if v.rollback != nil {
@@ -222,21 +227,21 @@ func (v statusView) addCurrentStepRows(rows *runstate.Rows) {
 	}
 }
 
-// reasons says why the run is in its state. The pods that a stop for a workload has counted are in the past, because Muster has tried
-// to put them back since. So that reason is followed by what the cleanup has reported about its workloads.
+// reasons says why the run is in its state. The reasons of workloads are in their table, so for them it has only what the cleanup has
+// reported about them.
 func (v statusView) reasons() []string {
-	workloads := v.stop().Workloads
+	workloads := v.stop.Workloads
 	switch {
 	case v.Reason == "":
 		return nil
-	case len(workloads) == 0:
+	case len(workloads) == 0 || v.stop.Cause != runstate.CauseWorkload:
 		return []string{v.Reason}
 	}
 
 	var end journal.EndedDetail
 	_ = v.at.record.Entries[len(v.at.record.Entries)-1].Decode(&end) // the stop's workloads are from there
 
-	lines := []string{"as of the stop: " + v.Reason}
+	lines := []string{describeWorkloadStop(workloads)}
 	for _, line := range strings.Split(end.Why, "\n")[1:] {
 		if slices.ContainsFunc(workloads, func(w journal.Workload) bool { return strings.Contains(line, w.Name) }) {
 			lines = append(lines, line)
@@ -291,7 +296,7 @@ func (v statusView) addSuggestedCommandRows(rows *runstate.Rows) {
 		rows.AddCommands("unlock", v.flags.unlockCommand())
 		rows.AddCommands("then resume", v.resumeCommand())
 	case !v.hasLiveOwner():
-		v.flags.addWaysOn(rows, v.stop(), st.Pass.Direction, v.canRollBack())
+		v.flags.addWaysOn(rows, v.stop, st.Pass.Direction, v.canRollBack())
 		return
 	}
 	if v.canRollBack() {

@@ -37,7 +37,7 @@ func (o *reconcileOptions) waitError(r reconcile.Result, cfg reconcile.Config) e
 func (f *runFlags) postponedError(ctx context.Context, s console.Streams) error {
 	var stop runstate.Stop
 	if at, err := f.readRunState(ctx, s); err == nil { // the question has shown the same
-		stop = at.record.Stop(at.status.Outage(), time.Now())
+		stop = at.describeStop(ctx, at.status.Outage(), time.Now())
 	}
 	var rows runstate.Rows
 	rows.AddCommands("continue", f.Shell().Muster("migrate"))
@@ -47,7 +47,17 @@ func (f *runFlags) postponedError(ctx context.Context, s console.Streams) error 
 // describeInterrupt returns the last lines of a run that was interrupted.
 func (o *reconcileOptions) describeInterrupt(r reconcile.Result, cfg reconcile.Config) string {
 	what := "Interrupted" + describeStep(r) + ". The journal has the progress so far."
-	return joinParagraphs(describeSuccessors(r.Outage), what, o.describeStop(r, cfg.Direction))
+	return joinParagraphs(describeSuccessors(r.Outage), what, o.describeWorkloads(r, cfg.Direction), o.describeStop(r, cfg.Direction))
+}
+
+// describeWorkloads returns the table of the workloads with which a run has ended; empty if there are none.
+func (o *reconcileOptions) describeWorkloads(r reconcile.Result, d journal.Direction) string {
+	table := o.workloadTable(r.Stop, d, o.verifiedShell())
+	if time.Since(r.Stop.CountedAt) > time.Minute { // by an earlier process
+		table.AsOf = r.Stop.CountedAt
+	}
+
+	return table.String()
 }
 
 // describeStop returns what ends the output of every unfinished run: how urgent that is, what to do first, and the commands.
@@ -70,12 +80,8 @@ func (f *runFlags) addWaysOn(rows *runstate.Rows, stop runstate.Stop, d journal.
 	if !stop.Overdue {
 		rows.AddCommands("resume", f.resumeCommand(d))
 	}
-	if len(stop.IgnorePods) > 0 {
-		without := f.resumeCommand(d)
-		for _, pattern := range stop.IgnorePods {
-			without = without.Flag("--ignore-pod", pattern)
-		}
-		rows.AddCommands("without it", without)
+	if len(stop.Workloads) == 1 && len(stop.Workloads[0].IgnorePods) > 0 { // the table of several has a command for each
+		rows.AddCommands("without it", f.commandWithout(stop.Workloads[0], stop, d))
 	}
 	switch {
 	case !canRollBack, stop.Cluster == runstate.EtcdDataLost: // a rollback brings no data back
@@ -100,7 +106,17 @@ func describeSuccessors(o *journal.Outage) string {
 
 // unfinishedError adds the state of the cluster to an error that has ended a run without a result, such as the loss of the lock.
 func (o *reconcileOptions) unfinishedError(err error, r reconcile.Result, d journal.Direction) error {
-	return fmt.Errorf("%w\n\n%s", err, o.describeStop(r, d, o.commands().Status()))
+	return fmt.Errorf("%w\n\n%s", err, joinParagraphs(o.describeWorkloads(r, d), o.describeStop(r, d, o.commands().Status())))
+}
+
+// asUnfinished returns the error of a command that has already changed the cluster, since the other exit codes promise that nothing was
+// changed. A wait for the operator, and nil, stay as they are.
+func asUnfinished(err error) error {
+	if _, waits := errors.AsType[console.Findings](err); err == nil || waits {
+		return err
+	}
+
+	return &reconcile.UnfinishedError{Err: err}
 }
 
 // describeStep returns " in step 7 (canary)"; empty after the last step.
@@ -119,13 +135,16 @@ func joinParagraphs(texts ...string) string {
 // stopError returns the error of a run that has stopped: what happened, what state the cluster is in, and what to type. Its
 // first line is complete by itself, since a fleet shows only that. Long evidence goes to w.
 func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconcile.Config) error {
-	return errors.New(joinParagraphs(describeCause(w, r, cfg), o.describeStop(r, cfg.Direction, o.inspectCommands(r)...)))
+	return errors.New(joinParagraphs(describeCause(w, r, cfg), o.describeWorkloads(r, cfg.Direction), o.describeStop(r, cfg.Direction, o.inspectCommands(r)...)))
 }
 
 // describeCause returns where a run has stopped, and why. Long evidence goes to w.
 func describeCause(w io.Writer, r reconcile.Result, cfg reconcile.Config) string {
 	_, title, _ := strings.Cut(r.Step, ", ") // which the only action of a step repeats
 	why, evidence, _ := strings.Cut(strings.TrimPrefix(r.Why, title+": "), "\n")
+	if r.Stop.Cause == runstate.CauseWorkload && len(r.Stop.Workloads) > 0 {
+		why = describeWorkloadStop(r.Stop.Workloads)
+	}
 	if len(r.Changed) > 0 {
 		why += " (" + strings.Join(r.Changed, "; ") + ")"
 	}
@@ -141,7 +160,12 @@ func describeCause(w io.Writer, r reconcile.Result, cfg reconcile.Config) string
 	if successors := describeSuccessors(r.Outage); successors != "" {
 		fmt.Fprintln(w, successors)
 	}
-	return map[journal.Direction]string{journal.Back: "the rollback ", journal.Abort: "the abort "}[cfg.Direction] + r.Ended + describeStep(r) + ": " + why
+	return directionPrefix(cfg.Direction) + r.Ended + describeStep(r) + ": " + why
+}
+
+// directionPrefix returns the subject of "stopped" with its space. A migration needs none.
+func directionPrefix(d journal.Direction) string {
+	return map[journal.Direction]string{journal.Back: "the rollback ", journal.Abort: "the abort "}[d]
 }
 
 // inspectCommands returns commands that show more about a stop, and change nothing.

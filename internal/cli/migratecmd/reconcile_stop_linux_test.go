@@ -73,6 +73,8 @@ const (
 	goOn        = resume + "\n  roll back    muster rollback atlas.k8s.local"
 	anyLines    = "{{(.*\n)*}}"
 	anyHeadline = "muster: {{(.+\n)*.+}}"
+	// aboutAWorkload is a headline with the table of workloads.
+	aboutAWorkload = anyHeadline + "\n\nWORKLOAD{{.*}}\nStatefulSet shop/db{{(.+\n)*.*}}"
 )
 
 // stops has every kind of stop. The screen has the headline, then the advice, and ends with the commands.
@@ -140,13 +142,31 @@ var stops = map[string]struct {
 			r.config.Flags = []journal.Flag{{Name: runstate.IgnorePodFlag, Values: []string{"a/b"}}}
 			r.roll(func(reconcile.Supervisor) error { return withoutItsNode })
 		},
-		anyHeadline, calm + "Fix the workload and continue, or go on without it.\n",
+		aboutAWorkload, calm + "Fix the workload and continue, or go on without it.\n",
 		resume + "\n  without it   muster migrate {{(.|\n)*}}--ignore-pod a/b{{(.|\n)*}}--ignore-pod 'shop/db-[0-9]*'\n  roll back    muster rollback atlas.k8s.local",
 	},
 	"a workload that stays down": {
 		plan.StepRollWorkers, func(r *terminalRun) { r.stopIn(runstate.WorkloadDown, withoutItsNode) },
-		anyHeadline, "THIS IS URGENT: a workload has not got back the pods that Muster has evicted.\nFix the workload now. Then continue, or go on without it.\n",
+		aboutAWorkload, "THIS IS URGENT: a workload has not got back the pods that Muster has evicted.\nFix the workload now. Then continue, or go on without it.\n",
 		"  roll back    muster rollback atlas.k8s.local",
+	},
+	"nodes that a cleanup has left closed": {
+		plan.StepRollWorkers, func(r *terminalRun) {
+			r.leave(`{"fenced":true,"released":["shop/web-1"]}`)
+			r.config.Shell.Context = r.m.Name
+			r.roll(func(reconcile.Supervisor) error { return errors.New("timed out") })
+		},
+		anyHeadline, "THIS IS URGENT: some nodes may take no new pods, because Muster has tainted{{\\s+}}them.\nOpen them now:\n" +
+			"  kubectl --context atlas.k8s.local taint nodes \\\n  --all muster.dev/putting-pods-back-\n" + anyLines + "{{.*}}shop/web-1.\n", goOn,
+	},
+	"an interrupt while a workload is down": {
+		plan.StepRollWorkers, func(r *terminalRun) {
+			r.roll(func(s reconcile.Supervisor) error {
+				r.must(reconcile.RecordState(s.Recording(r.t.Context()), runstate.WorkloadDown, true))
+				return errors.Join(r.pressCtrlC(), withoutItsNode)
+			})
+		},
+		"Interrupted in step 3 {{.*}}\n\nWORKLOAD{{.*}}\nStatefulSet shop/db{{(.+\n)*.*}}", "THIS IS URGENT: a workload {{.*}}\nFix the workload now. ", "  roll back    muster rollback atlas.k8s.local",
 	},
 	"a denial before a control-plane node is terminated": {
 		plan.StepRollControlPlane, func(r *terminalRun) { r.roll(func(reconcile.Supervisor) error { return store.ErrDenied }) },

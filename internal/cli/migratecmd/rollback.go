@@ -2,7 +2,6 @@ package migratecmd
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 )
 
 // NewRollback returns the command muster rollback, which is also muster reconcile rollback.
@@ -30,6 +30,8 @@ run the same command again.
 In a terminal, muster rollback shows the rollback and asks before it starts. Without a
 terminal, with redirected output, with -o json, or as muster reconcile rollback, it does
 not ask: it is a dry run unless you pass --yes.
+
+It keeps a node whose pods cannot run elsewhere, and asks, or exits with 1.
 
 It needs the kOps that managed the cluster before, and can download it.
 
@@ -72,7 +74,8 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 }
 
 // askAndRollBack shows a rollback, and runs it if the operator types the cluster's name. Otherwise it returns the error of declined.
-func (o *reconcileOptions) askAndRollBack(ctx context.Context, s console.Streams, r openRun, declined func() error) error {
+func (o *reconcileOptions) askAndRollBack(cmd *cobra.Command, s console.Streams, r openRun, declined func() error) error {
+	ctx := cmd.Context()
 	d, err := o.preview(ctx, s, r)
 	if err != nil {
 		return err
@@ -90,8 +93,31 @@ func (o *reconcileOptions) askAndRollBack(ctx context.Context, s console.Streams
 	if agreed, err := askForName(ctx, s, o.Name, "roll back"); !agreed {
 		return cmp.Or(err, declined())
 	}
-	result, err := o.runAcrossLogins(ctx, s, r, r.ConsentTo(d.Preview))
-	return o.finish(ctx, s, r, result, err)
+	return o.runRollback(cmd, s, r, r.ConsentTo(d.Preview))
+}
+
+// runRollback runs a rollback that the operator has agreed to, and asks about the workloads that stop it.
+func (o *reconcileOptions) runRollback(cmd *cobra.Command, s console.Streams, r openRun, consent runner.Consent) error {
+	ctx, cfg := cmd.Context(), r.Config()
+	result, err := o.runAcrossLogins(ctx, s, r, consent)
+	if !o.asksAboutWorkloads(s, result, err) {
+		return o.finish(ctx, s, r, result, err)
+	}
+
+	shown, err := o.askAboutWorkloads(ctx, s, result, cfg)
+	if err != nil {
+		return err
+	}
+
+	resumed, err := o.openRun(cmd, s, runner.Request{History: shown, Store: cfg.Store, Direction: journal.Back, To: cfg.To})
+	if err != nil {
+		return asUnfinished(err)
+	}
+	defer resumed.Close()
+
+	resumed.history.Status.Reached = r.history.Status.Reached // the last screen is about the whole rollback
+
+	return asUnfinished(o.runRollback(cmd, s, resumed, resumed.Consent()))
 }
 
 // printRollbackProposal prints the steps first, so that the totals and the problems are on the screen with the question.

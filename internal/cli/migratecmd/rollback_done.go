@@ -60,7 +60,11 @@ func printRollbackDifferences(w io.Writer, result reconcile.Result, cfg reconcil
 		fmt.Fprintf(w, "Not restored: %s\n", what)
 	}
 	if p := cfg.Plan.Problem; cfg.To == 0 && p.Via == plan.Kops && !p.UpdatesAllRoles() {
-		fmt.Fprint(w, "These differ from before the run, and do no harm: the nodes that were replaced,\n"+
+		these := "These differ from before the run, and do no harm"
+		if result.Workloads.HasLosses() { // which the replacement of nodes has caused
+			these = "These also differ from before the run"
+		}
+		fmt.Fprint(w, these+": the nodes that were replaced,\n"+
 			"the launch templates' versions, and files in the state store that only Muster\n"+
 			"or the newer kOps reads.\n")
 	}

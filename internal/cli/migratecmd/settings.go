@@ -54,7 +54,7 @@ func (x *settings) addExecutorFlags(cmd *cobra.Command) {
 	f.DurationVar(&x.JoinTimeout, "join-timeout", 15*time.Minute, "how long a new node, or the cluster, may fail validation during a rolling replacement; then the run stops")
 	f.DurationVar(&x.MinReady, "min-ready", 10*time.Second, "how long a new node, and the cluster, must pass validation before the next node is drained")
 	f.DurationVar(&x.PostDrainDelay, "post-drain-delay", 5*time.Second, "pause between draining a node and terminating its instance")
-	f.StringSliceVar(&x.IgnorePods, runstate.IgnorePodFlag, nil, "`pods` that validation ignores and that need not come back after their eviction, as NAMESPACE/NAME, in which * matches any text")
+	f.StringSliceVar(&x.IgnorePods, runstate.IgnorePodFlag, nil, "`pods` that validation ignores, and that are evicted even if they cannot run elsewhere: NAMESPACE/KIND/NAME for those of one workload, such as shop/statefulset/db, or NAMESPACE/NAME, in which * matches any text")
 	f.DurationVar(&x.DrainTimeout, "drain-timeout", 15*time.Minute, "how long draining one node may take, including its pods' grace periods, and how long an evicted pod may take to come back; then the run stops")
 	f.DurationVar(&x.ApplyTimeout, "apply-timeout", 2*time.Hour, "how long to wait for you to apply a step; then the run stops (plans via terraform)")
 	f.StringVar(&x.ProbeImage, "probe-image", "", "container `image` with muster as its entry point, to probe the API from workers (default: no probes from workers)")

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -42,7 +43,21 @@ func (d *driver) describeStop() runstate.Stop {
 	if d.journal == nil {
 		return runstate.Stop{}
 	}
-	return runstate.Record{Plan: d.Plan, Entries: d.journal.Entries(), Control: d.control}.Stop(d.pos.Outage, time.Now())
+	return d.record().Stop(d.pos.Outage, time.Now())
+}
+
+// describeFinalStop is [driver.describeStop] with what the run leaves in the cluster, which it reads even after an interrupt.
+func (d *driver) describeFinalStop() runstate.Stop {
+	stop := d.describeStop()
+	if stop.Cause == "" {
+		return stop
+	}
+
+	return d.record().AddLeftovers(context.WithoutCancel(d.alive), d.Store, stop, d.Shell)
+}
+
+func (d *driver) record() runstate.Record {
+	return runstate.Record{Plan: d.Plan, Entries: d.journal.Entries(), Control: d.control}
 }
 
 // explainLostLock adds to the loss of the lock what this process may have written without it.

@@ -64,7 +64,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	renewal.Wait()
 	result.Lock = held.Acquired()
 	if result.Prompt == nil {
-		result.Stop = d.describeStop()
+		result.Stop = d.describeFinalStop()
 	}
 	if cause := context.Cause(alive); cause != nil {
 		err = d.explainLostLock(cause)
@@ -312,7 +312,7 @@ func (d *driver) endRun(ctx context.Context, r Result, err error) (Result, error
 		e.Why += ": " + strings.Join(r.Changed, "; ")
 	}
 	if ctx.Err() != nil {
-		r.Ended, err, e.Why, e.Cause, e.Workloads = runstate.EndedInterrupted, ctx.Err(), "interrupted", "", nil
+		r.Ended, err, e.Why, e.Cause = runstate.EndedInterrupted, ctx.Err(), "interrupted", ""
 	}
 	// The store may be what failed; nothing depends on this entry.
 	return r, joinErrors(err, d.appendEntry(journal.Entry{Kind: journal.Ended, Result: r.Ended}, e))

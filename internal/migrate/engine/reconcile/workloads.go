@@ -24,9 +24,6 @@ type Census interface {
 // ErrNoCensus reports that the workloads were not counted before the run.
 var ErrNoCensus = errors.New("they were not counted when it began")
 
-// mostShort bounds how many workloads a comparison names in the journal.
-const mostShort = 100
-
 // countWorkloads takes the census, unless the run has changed something. The run goes on without it.
 func (d *driver) countWorkloads(ctx context.Context) {
 	if d.Census == nil || d.pos.Pass.Direction != journal.Forward || d.pos.Reached > 0 {
@@ -58,7 +55,7 @@ func (d *driver) compareWorkloads(ctx context.Context, step string) error {
 	if err != nil {
 		c.NotChecked = humanize.Line(err.Error())
 	}
-	for _, f := range short[:min(len(short), mostShort)] {
+	for _, f := range short {
 		c.Short = append(c.Short, journal.Workload{Name: f.Subject, Reason: f.Reason})
 	}
 	return d.appendEntry(journal.Entry{Kind: journal.Note, Step: step, Result: runstate.ResultWorkloads}, c)

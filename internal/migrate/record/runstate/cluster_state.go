@@ -18,6 +18,7 @@ const (
 	APIUnreachable       ClusterState = "api-unreachable"
 	EtcdDown             ClusterState = "etcd-down"
 	ControlPlaneDegraded ClusterState = "control-plane-degraded"
+	NodesClosed          ClusterState = "nodes-closed"
 	UpdateIncomplete     ClusterState = "update-incomplete"
 	WorkersCannotJoin    ClusterState = "workers-cannot-join"
 	WorkloadDown         ClusterState = "workload-down"
@@ -27,7 +28,11 @@ const (
 
 // ClusterStates returns all states, the worst first.
 func ClusterStates() []ClusterState {
-	return []ClusterState{EtcdDataLost, APIDown, APIUnreachable, EtcdDown, ControlPlaneDegraded, WorkersCannotJoin, UpdateIncomplete, WorkloadDown, ManualStep, Stable}
+	return []ClusterState{EtcdDataLost, APIDown, APIUnreachable, EtcdDown, ControlPlaneDegraded, NodesClosed, WorkersCannotJoin, UpdateIncomplete, WorkloadDown, ManualStep, Stable}
+}
+
+func (s ClusterState) isWorseThan(other ClusterState) bool {
+	return slices.Index(ClusterStates(), s) < slices.Index(ClusterStates(), other)
 }
 
 // IsUrgent reports whether the cluster gets worse, or stays down, while nobody acts.
@@ -41,6 +46,7 @@ func (s ClusterState) String() string {
 		APIUnreachable:       "the API did not answer when Muster last checked, so it may be down",
 		EtcdDown:             "the API server could not reach etcd when Muster last checked, so requests fail",
 		ControlPlaneDegraded: "a control-plane node may be down, and one more failure can take the API down",
+		NodesClosed:          "some nodes may take no new pods, because Muster has tainted them",
 		UpdateIncomplete:     "the update may be incomplete, so new nodes may be unable to join",
 		WorkersCannotJoin:    "a new worker has not become a working node, and every worker that is launched from now on is like it",
 		WorkloadDown:         "a workload has not got back the pods that Muster has evicted",

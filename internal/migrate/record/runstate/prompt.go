@@ -30,7 +30,9 @@ type ApprovalPrompt struct {
 	Verified []PassedCheck `json:"verified"`
 	// Workloads compares the workloads with what they were before the run. It is nil in a lab, and if an earlier release began the run.
 	Workloads *journal.Comparison `json:"workloads,omitempty"`
-	Account   Account             `json:"account,omitzero"`
+	// GivenUp are the workloads that the run has gone on without.
+	GivenUp []journal.Workload `json:"givenUp,omitempty"`
+	Account Account            `json:"account,omitzero"`
 	// CheckFirst is what the run cannot verify, for the operator to do.
 	CheckFirst []string `json:"checkFirst"`
 
@@ -66,13 +68,13 @@ func (r Record) ApprovalPrompt() (ApprovalPrompt, bool) {
 		return ApprovalPrompt{}, false
 	}
 	done := summarize(r.Plan, at.Pass, r.Entries)
-	workloads := comparisonAt(r.Entries, s)
+	workloads := Workloads{Comparison: comparisonAt(r.Entries, s), GivenUp: WorkloadsOf(r.Entries).GivenUp}
 	return ApprovalPrompt{
 		Step: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Minutes: s.Cost.Minutes, Downtime: r.Plan.Problem.Downtime(s.ID),
 		NoRollback: !CanRollBack(r.Plan, s.Number), canRollBack: CanRollBack(r.Plan, at.Reached),
 		kopsVersion:  servingKops(r.Plan, at.Reached),
 		rollbackCost: describeRollbackCost(r.Plan, at, s), restrictions: restrictions(r.Plan.Problem),
-		Replaced: done.replaced, Verified: done.passed, Workloads: workloads, Account: AccountOf(r.Entries), run: RunID(r.Plan),
+		Replaced: done.replaced, Verified: done.passed, Workloads: workloads.Comparison, GivenUp: workloads.GivenUp, Account: AccountOf(r.Entries), run: RunID(r.Plan),
 		CheckFirst: slices.Concat(workloadChecklist(workloads), approvalChecklist(r.Plan.Problem, s), journaledAdvice(r.Entries, s)),
 	}, true
 }
@@ -176,8 +178,15 @@ func (p ApprovalPrompt) checklist(c Commands) []string {
 }
 
 func (p ApprovalPrompt) describeWorkloads() string {
-	return fmt.Sprintf("%s (at %s)", p.Workloads.Summary(), clockTime(p.Workloads.At))
+	return fmt.Sprintf("%s (at %s)", p.workloads().summarize(), clockTime(p.Workloads.At))
 }
+
+func (p ApprovalPrompt) workloads() Workloads {
+	return Workloads{Comparison: p.Workloads, GivenUp: p.GivenUp}
+}
+
+// Losses returns a line for each workload that lacks pods, or was given up.
+func (p ApprovalPrompt) Losses() []string { return p.workloads().describeLosses() }
 
 func (p ApprovalPrompt) describeVerifiedSoFar() (lines []string) {
 	if p.Replaced != (NodeCount{}) {

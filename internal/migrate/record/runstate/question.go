@@ -38,7 +38,7 @@ type Briefing struct {
 // Briefing returns the prompt as whole sentences that fit one screen.
 func (p ApprovalPrompt) Briefing(c Commands) Briefing {
 	b := Briefing{Done: fmt.Sprintf("Muster has replaced %s.", p.Replaced), Meanwhile: p.restrictions}
-	if areShort := p.Workloads.IsKnown() && p.Workloads.AsBefore < p.Workloads.Total; len(p.Verified) > 0 && !areShort {
+	if len(p.Verified) > 0 && !p.workloads().HasLosses() {
 		b.Done += " All checks have passed; muster status lists them."
 	}
 	if p.Workloads.IsKnown() {

@@ -23,12 +23,19 @@ type Stop struct {
 	First string `json:"first"`
 	// Details say what state the nodes are in, and what not to do meanwhile.
 	Details []string `json:"details"`
-	// Workloads are those whose pods have not come back, if that is the cause. IgnorePods are then the values of --ignore-pod with which
-	// the run goes on without them, including those that it has already.
+	// Workloads are those that have stopped the run, or that an interrupt has left without pods; the worst first. IgnorePods are then the
+	// values of --ignore-pod with which the run goes on without all of them, including those that it has already.
 	Workloads  []journal.Workload `json:"workloads,omitempty"`
 	IgnorePods []string           `json:"ignorePods,omitempty"`
+	// CountedAt is when the pods of Workloads were counted.
+	CountedAt time.Time `json:"-"`
+	// Leftovers are set by [Record.AddLeftovers], and Left are those of Details that describe them.
+	Leftovers Leftovers `json:"leftovers,omitzero"`
+	Left      []string  `json:"-"`
 	// Overdue means that the API should be back by now, and that a rollback can bring it back.
 	Overdue bool `json:"-"`
+	// Ignored are the values of --ignore-pod that the run has already.
+	Ignored []string `json:"-"`
 }
 
 // Cause is the kind of event that has ended a run's last process.
@@ -39,7 +46,7 @@ const (
 	CauseCheck       Cause = "check"       // a check has not passed
 	CauseChanged     Cause = "changed"     // something else has changed the cluster
 	CauseDenied      Cause = "denied"      // credentials lack a permission, or have expired
-	CauseWorkload    Cause = "workload"    // evicted pods have not come back
+	CauseWorkload    Cause = "workload"    // workloads cannot move to other nodes
 	CauseError       Cause = "error"       // anything else has failed
 	CauseInterrupted Cause = "interrupted" // by a signal
 	CausePaused      Cause = "paused"
@@ -65,11 +72,16 @@ func (s Stop) String() string {
 	if s.Cause == "" {
 		return ""
 	}
-	urgency := "This is not urgent: "
+	return strings.Join(append([]string{s.DescribeUrgency(), s.First}, s.Details...), "\n")
+}
+
+// DescribeUrgency returns the sentence that says whether the stop is urgent, and why.
+func (s Stop) DescribeUrgency() string {
 	if s.Urgent {
-		urgency = "THIS IS URGENT: "
+		return "THIS IS URGENT: " + s.Cluster.String() + "."
 	}
-	return strings.Join(append([]string{urgency + s.Cluster.String() + ".", s.First}, s.Details...), "\n")
+
+	return "This is not urgent: " + s.Cluster.String() + "."
 }
 
 // Stop describes the run as it is if it goes no further. It is zero if the run has not begun, or is over. outage is the journal's, unless
@@ -83,8 +95,13 @@ func (r Record) Stop(outage *journal.Outage, now time.Time) Stop {
 		delete(at.States, ControlPlaneDegraded)
 	}
 	at.Outage = outage
-	s := Stop{Cause: r.cause(), Workloads: r.lastEnd().Workloads, Cluster: at.worstState(), Details: append(r.describeNodes(at), restrictions(r.Plan.Problem)...)}
-	s.IgnorePods = r.patternsToIgnore(s.Workloads)
+	s := Stop{Cause: r.cause(), Cluster: at.worstState(), Details: append(r.describeNodes(at), restrictions(r.Plan.Problem)...)}
+	s.Workloads, s.CountedAt = r.stoppedWorkloads(at)
+	if len(s.Workloads) > 0 {
+		s.Ignored = r.ignoredPatterns()
+		s.IgnorePods = s.PatternsWithout(s.Workloads...)
+	}
+
 	canRollBack := at.Pass.Direction == journal.Forward && CanRollBack(r.Plan, at.Reached)
 	s.Urgent, s.Overdue = s.Cluster.IsUrgent(), s.Cluster == APIDown && canRollBack && outage.IsOverdue(now)
 	goOn := "continue"
@@ -92,6 +109,8 @@ func (r Record) Stop(outage *journal.Outage, now time.Time) Stop {
 		goOn = "continue or roll back"
 	}
 	switch {
+	case s.Cluster == Stable && s.Cause == CauseWorkload && len(s.Workloads) > 1:
+		s.First = "Fix the workloads and continue, or go on without some of them."
 	case s.Cluster == Stable:
 		s.First = firstByCause[s.Cause]
 	case s.Cluster == ManualStep:
@@ -100,7 +119,9 @@ func (r Record) Stop(outage *journal.Outage, now time.Time) Stop {
 		s.First = "Take a snapshot of each etcd volume, and stop everything that writes to the cluster. Then see: muster explain MU717"
 	case s.Cluster == WorkersCannotJoin:
 		s.First = "Pause the autoscaler, so that it removes no working node. Then fix the cause, and " + goOn + " now."
-	case s.Cluster == WorkloadDown && s.Cause == CauseWorkload:
+	case s.Cluster == WorkloadDown && len(s.Workloads) > 1:
+		s.First = "Fix the workloads now. Then continue, or go on without some of them."
+	case s.Cluster == WorkloadDown && len(s.Workloads) == 1:
 		s.First = "Fix the workload now. Then continue, or go on without it."
 	case s.Cluster == APIUnreachable:
 		s.First = "Check from another network whether the API answers. Then " + goOn + "."

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
@@ -37,49 +38,55 @@ func WorkloadsOf(entries []journal.Entry) (w Workloads) {
 	return w
 }
 
-// Lines returns whole sentences: the comparison, the workloads that lack pods, and those that were given up. Each list has at most some
-// items, or all with 0.
-func (w Workloads) Lines(most int) (lines []string) {
-	if c := w.Comparison; c != nil {
-		lines = append(lines, humanize.Capitalize(c.Summary())+".")
-		for _, short := range describeShort(c, most) {
-			if !w.repeatsGivenUp(short, most) {
-				lines = append(lines, humanize.Capitalize(short)+".")
-			}
-		}
+// Lines returns whole sentences: the comparison, all workloads that lack pods, and all that were given up.
+func (w Workloads) Lines() (lines []string) {
+	if w.Comparison != nil {
+		lines = append(lines, humanize.Capitalize(w.summarize())+".")
+	}
+	for _, line := range w.describeLosses() {
+		lines = append(lines, humanize.Capitalize(line)+".")
 	}
 
-	for n, workload := range w.GivenUp {
-		if n == most && most > 0 {
-			return append(lines, fmt.Sprintf("Muster went on without %s more; the report names them.", humanize.Thousands(len(w.GivenUp)-n)))
-		}
-		lines = append(lines, fmt.Sprintf("Muster went on without %s: %s.", workload.Name, workload.Reason))
-	}
 	return lines
 }
 
-// repeatsGivenUp reports whether a line of [describeShort] gives the same reason as that of one of the first workloads that were given up.
-func (w Workloads) repeatsGivenUp(short string, most int) bool {
-	for n, workload := range w.GivenUp {
-		isListed := n < most || most == 0
-		if isListed && strings.HasPrefix(short, workload.Name+" ") && strings.HasSuffix(short, ": "+workload.Reason) {
-			return true
-		}
+// HasLosses reports whether a workload lacks pods, or was given up.
+func (w Workloads) HasLosses() bool { return len(w.describeLosses()) > 0 }
+
+// summarize returns the result of the comparison. That may lack a workload which was given up, such as a Job, so it then does not speak of
+// all workloads.
+func (w Workloads) summarize() string {
+	c := w.Comparison
+	if !c.IsKnown() || c.AsBefore < c.Total || c.Total == 0 || len(w.GivenUp) == 0 {
+		return c.Summary()
 	}
 
-	return false
+	return fmt.Sprintf("Muster has compared %s, and found no pod missing", humanize.Count(c.Total, "workload"))
 }
 
-// describeShort returns a line for each of the first workloads that lack pods, or for all with 0, and one that counts the rest.
-func describeShort(c *journal.Comparison, most int) (lines []string) {
-	for n, workload := range c.Short {
-		if n < most || most == 0 {
-			lines = append(lines, workload.Name+" "+workload.Reason)
+// describeLosses returns a line for each workload that lacks pods, and for each that was given up. No reason is given twice.
+func (w Workloads) describeLosses() (lines []string) {
+	reasons := map[string]string{}
+	for _, workload := range w.GivenUp {
+		reasons[workload.Name] = workload.Reason
+	}
+
+	if c := w.Comparison; c.IsKnown() {
+		for _, short := range c.Short {
+			reason, isGivenUp := reasons[short.Name]
+			if !isGivenUp || !strings.HasSuffix(short.Reason, ": "+reason) {
+				lines = append(lines, short.Name+" "+short.Reason)
+			}
+		}
+		if more := c.Total - c.AsBefore - len(c.Short); more > 0 {
+			lines = append(lines, fmt.Sprintf("the list leaves out %s with fewer pods", humanize.Count(more, "more workload")))
 		}
 	}
-	if more := c.Total - c.AsBefore - len(lines); more > 0 {
-		lines = append(lines, fmt.Sprintf("the list leaves out %s with fewer pods", humanize.Count(more, "more workload")))
+
+	for _, workload := range w.GivenUp {
+		lines = append(lines, fmt.Sprintf("Muster went on without %s: %s", workload.Name, workload.Reason))
 	}
+
 	return lines
 }
 
@@ -95,40 +102,60 @@ func comparisonAt(entries []journal.Entry, s plan.Planned) *journal.Comparison {
 }
 
 // workloadChecklist returns what is left for the operator to check about the workloads before an approval.
-func workloadChecklist(c *journal.Comparison) (lines []string) {
-	const ask, most = "your workloads are healthy", 3
-	switch {
-	case c == nil:
-		return []string{ask}
-	case c.NotChecked != "":
-		return []string{ask, "not checked: workloads: " + c.NotChecked}
+func workloadChecklist(w Workloads) (lines []string) {
+	if !w.Comparison.IsKnown() {
+		lines = append(lines, "your workloads are healthy")
+	}
+	if c := w.Comparison; c != nil && c.NotChecked != "" {
+		lines = append(lines, "not checked: workloads: "+c.NotChecked)
 	}
 
-	for _, short := range describeShort(c, most) {
-		lines = append(lines, "warning: "+short)
+	for _, loss := range w.describeLosses() {
+		lines = append(lines, "warning: "+loss)
 	}
+
 	return lines
+}
+
+// stoppedWorkloads returns the workloads with which the last process has ended, the worst first, and when that was. A process that is
+// killed names none. For as long as a workload has been down since, those of the process before it stand.
+func (r Record) stoppedWorkloads(at Position) ([]journal.Workload, time.Time) {
+	_, staysDown := at.States[WorkloadDown]
+	for _, e := range slices.Backward(r.Entries) {
+		var end journal.EndedDetail
+		if e.Kind == journal.Ended && e.Decode(&end) == nil && len(end.Workloads) > 0 {
+			return sortWorstFirst(end.Workloads), e.Time
+		}
+
+		var note StateNote
+		wentDown := e.Result == ResultClusterState && e.Decode(&note) == nil && note.State == WorkloadDown
+		if !staysDown || wentDown {
+			break
+		}
+	}
+
+	return nil, time.Time{}
 }
 
 // IgnorePodFlag is the flag that names the pods which a run goes on without.
 const IgnorePodFlag = "ignore-pod"
 
-// patternsToIgnore returns the values of [IgnorePodFlag] with which a run goes on without some more workloads; nil for none.
-func (r Record) patternsToIgnore(workloads []journal.Workload) (patterns []string) {
-	if len(workloads) == 0 {
-		return nil
-	}
-
+// ignoredPatterns returns the values of [IgnorePodFlag] that the run's last process had.
+func (r Record) ignoredPatterns() []string {
 	var start journal.BegunDetail
 	_ = r.lastEntry(func(e journal.Entry) bool { return e.Kind == journal.Begun }).Decode(&start) // Replay has decoded it
-	for _, flag := range start.Flags {
-		if flag.Name == IgnorePodFlag {
-			patterns = flag.Values
-		}
-	}
+	flag, _ := lists.Find(start.Flags, func(f journal.Flag) bool { return f.Name == IgnorePodFlag })
 
+	return flag.Values
+}
+
+// PatternsWithout returns the values of [IgnorePodFlag] with which the run goes on without some more workloads. They include those that it
+// has already, since a flag that is passed replaces the one that the run remembers.
+func (s Stop) PatternsWithout(workloads ...journal.Workload) []string {
+	patterns := slices.Clone(s.Ignored)
 	for _, w := range workloads {
 		patterns = lists.Union(patterns, w.IgnorePods)
 	}
+
 	return patterns
 }

@@ -27,7 +27,22 @@ func TestAWorkloadThatWasGivenUpHasEachReasonOnce(t *testing.T) {
 		"Muster went on without Pod shop/debug: it has no controller.",
 		"Muster went on without Deployment shop/web: --ignore-pod names it.",
 	}
-	if diff := cmp.Diff(want, w.Lines(5)); diff != "" {
+	if diff := cmp.Diff(want, w.Lines()); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestNoLineSpeaksOfAllWorkloadsIfOneWasGivenUp(t *testing.T) {
+	w := runstate.Workloads{
+		Comparison: &journal.Comparison{Total: 13, AsBefore: 13},
+		GivenUp:    []journal.Workload{{Name: "Deployment shop/billing", Reason: "--ignore-pod matches its pods"}},
+	}
+
+	want := []string{
+		"Muster has compared 13 workloads, and found no pod missing.",
+		"Muster went on without Deployment shop/billing: --ignore-pod matches its pods.",
+	}
+	if diff := cmp.Diff(want, w.Lines()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

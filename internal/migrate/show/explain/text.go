@@ -41,6 +41,9 @@ func Plan(f plan.File) string {
 	fmt.Fprintf(&b, "\n%s\n", describeProof(f))
 	if slices.ContainsFunc(f.Steps, func(s plan.Planned) bool { return s.ID.ReplacesAll(cluster.RoleNode) }) {
 		fmt.Fprintf(&b, "Replacements: %s; %s.\n", f.DescribeWorkerReplacements(), p.DescribeLimit())
+		if p.Via != plan.Lab && p.WhyManual() == "" {
+			fmt.Fprintf(&b, "%s.\n", ExtraPods)
+		}
 	}
 	for _, d := range h.Downtime {
 		fmt.Fprintf(&b, "API downtime in step %d: %s.\n", d.Step, d.Description)
@@ -54,6 +57,9 @@ func Plan(f plan.File) string {
 	writeSection(&b, "ASSUMPTIONS", assumptions(f))
 	return b.String()
 }
+
+// ExtraPods announces the pods that a run adds while it moves workloads. It lacks its final period, and fits one row of a list.
+const ExtraPods = "Deployments' pods briefly run twice. Muster creates short-lived trial pods"
 
 func writeSection(b *strings.Builder, heading string, items []string) {
 	if len(items) > 0 {

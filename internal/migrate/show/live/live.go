@@ -218,6 +218,9 @@ func (v *View) Outcome(a reconcile.Action, problem string) {
 	case problem != "":
 		if v.interactive && !v.cfg.Verbose { // the command ends with the whole message, on the same screen
 			problem, _, _ = strings.Cut(problem, "; ")
+			if a.Roll != nil { // what follows quotes the cluster at length
+				problem, _, _ = strings.Cut(problem, ": ")
+			}
 		}
 		color := red
 		if problem == runstate.EndedInterrupted {

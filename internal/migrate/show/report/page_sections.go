@@ -25,7 +25,7 @@ func (m Migration) renderReplacedNodes(p *page.Page) {
 }
 
 func (m Migration) renderWorkloads(p *page.Page) {
-	lines := m.Workloads.Lines(0)
+	lines := m.Workloads.Lines()
 	if len(lines) == 0 {
 		return
 	}

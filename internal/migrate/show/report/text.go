@@ -29,7 +29,7 @@ func (m Migration) Text() string {
 	}
 	tab.Flush()
 	m.writeProblems(&b)
-	if lines := m.Workloads.Lines(0); len(lines) > 0 {
+	if lines := m.Workloads.Lines(); len(lines) > 0 {
 		fmt.Fprintf(&b, "\nWORKLOADS\n  %s\n", strings.Join(lines, "\n  "))
 	}
 	m.writeAccount(&b)
