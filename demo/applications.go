@@ -26,10 +26,11 @@ func describeNode(g cloud.Group, n *corev1.Node) {
 	}
 }
 
-// pushTheImageAgain ends the fault of reports as soon as an evicted pod of it is back on its old node.
+// pushTheImageAgain ends the fault of reports as soon as Muster has given up moving its first pod.
 func (s *simulation) pushTheImageAgain(ctx context.Context) {
 	for sleep(ctx, time.Second) == nil && !s.imageIsLost.Load() {
-		if record := s.apps.Record(reports.Key()); record.Evictions > 0 && record.Ready == record.Replicas {
+		hasBeenTried := s.apps.Record(reports.Key()).MostReleased > 0
+		if hasBeenTried && len(s.apps.Released()) == 0 {
 			s.apps.SetFault(reports.Key(), "")
 			return
 		}

@@ -47,6 +47,13 @@ func (f *Fuse) Point() error {
 	return nil
 }
 
+// DieAfter makes the process die at a point that is counted from now, from 1.
+func (f *Fuse) DieAfter(points int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.At = f.passed + points
+}
+
 // Around passes a point before and one after a change.
 func (f *Fuse) Around(change func() error) error {
 	if err := f.Point(); err != nil {

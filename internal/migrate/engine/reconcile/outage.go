@@ -33,6 +33,8 @@ type Supervisor interface {
 	Note(line string)
 	// GiveUp records that the run goes on without a workload, and why.
 	GiveUp(workload, why string) error
+	// LeaveWorkloads is told which workloads a cleanup has left unable to move, or without some of their pods.
+	LeaveWorkloads([]roll.Absence)
 }
 
 // Recoverer is an executor that can bring the API back in a rollback.

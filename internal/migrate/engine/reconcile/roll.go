@@ -58,6 +58,8 @@ type supervisor struct {
 	cleanup *journal.Cleanup
 	// givenUp has the workloads that the run goes on without. It is nil until it is needed.
 	givenUp map[string]bool
+	// left has the workloads as the cleanup has left them.
+	left []roll.Absence
 }
 
 // newRoller creates the rolling update for an action, resumed from the journal, and the supervisor that journals it.
@@ -116,6 +118,9 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 		}
 		d.Progress.Outcome(a, out.Error)
 		out.Evidence = d.cleanUp(roller.CleanUp, RollCleanupTimeout)
+		if len(sup.left) > 0 {
+			stopped.Stop.Workloads = missingWorkloads(sup.left)
+		}
 		out.Cleanup, out.Running = sup.cleanup, d.observeRunningMachines()
 		stopped.Why = redact.Text(appendEvidence(out.Error, out.Evidence))
 		err = stopped

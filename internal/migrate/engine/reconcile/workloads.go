@@ -79,9 +79,14 @@ func (s *supervisor) GiveUp(workload, why string) error {
 	return s.d.appendEntry(e, journal.Workload{Name: workload, Reason: why})
 }
 
+func (s *supervisor) LeaveWorkloads(left []roll.Absence) { s.left = left }
+
 func missingWorkloads(absences []roll.Absence) (all []journal.Workload) {
 	for _, a := range absences {
-		all = append(all, journal.Workload{Name: a.Subject, Reason: redact.Text(a.Reason), IgnorePods: a.IgnorePods})
+		all = append(all, journal.Workload{
+			Name: a.Subject, Pods: &journal.Pods{Ready: a.Ready, Wanted: a.Wanted}, Reason: redact.Text(a.Why),
+			Advice: a.Advice, Command: a.Command, IgnorePods: []string{a.Workload.Pattern()},
+		})
 	}
 	return all
 }

@@ -3,48 +3,41 @@ package roll
 import (
 	"slices"
 	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
-// An Absence is a workload that misses pods which the roll has evicted; see package workload.
+// An Absence is a workload whose pods have yet to arrive on other nodes; see package workload.
 type Absence struct {
-	// Failure names the workload, and quotes the cluster's reason.
+	// Failure names the workload, counts its pods, and quotes the cluster's reason. The next fields have these parts.
 	Failure
-	// Nodes are the old nodes that the pods have left. They may have been terminated since.
-	Nodes []string
-	// IgnorePods are the patterns with which an operator can go on without the workload.
-	IgnorePods []string
-	Needs      Need
-	// Stuck is true if the cluster has given a reason why the pods are not back, and Lasting if waiting is of no more use.
+	Workload      health.Ref
+	Ready, Wanted int
+	Why           string
+	// Advice says what the operator can do about it. Command has the arguments with which kubectl does that; usually none.
+	Advice  string
+	Command []string
+
+	// Keeps are the old nodes that must not be terminated.
+	Keeps []string
+	// Left are the nodes from which its missing pods were evicted. They may have been terminated since.
+	Left []string
+	// LacksPods is true if evicted pods are not back, and IsDown if that leaves it without any, for a reason of its own.
+	LacksPods, IsDown bool
+
+	// Stuck is true if the cluster has given a reason against a pod, and Lasting if the roll has to stop for that.
 	Stuck, Lasting bool
-	// KeptAllPods is true for a DaemonSet, whose pods on the old nodes still run.
-	KeptAllPods bool
-	// Until is when the absence becomes lasting without such a reason, and Overdue is true if it has become so in that way.
+	// Until is when it becomes lasting without such a reason; zero while it waits only for the roll. Overdue is true if it has become so.
 	Until   time.Time
 	Overdue bool
+	// ChangesSoon is true while pods are starting or stopping.
+	ChangesSoon bool
 }
 
-// Need is what missing pods wait for.
-type Need int
-
-const (
-	// NeedsTime: they are being created or started, or that fails.
-	NeedsTime Need = iota
-	// NeedsNode: they merely have no node to go to.
-	NeedsNode
-	// NeedsRemoval: they can start only when their old Node is gone.
-	NeedsRemoval
-)
-
-// Keeps reports whether an old node of the workload must not be terminated. replacedLater means that the node's replacement is launched
-// only after its termination.
-func (a Absence) Keeps(replacedLater bool) bool {
-	return a.Needs == NeedsTime || a.Needs == NeedsNode && !replacedLater
-}
-
-// AbsenceError reports that a roll has stopped because evicted pods do not come back.
+// AbsenceError reports that a roll has stopped because workloads cannot move.
 type AbsenceError struct {
 	Absences []Absence
-	// Why names the first of them, with their reasons.
+	// Why names the first of them, with its reason.
 	Why string
 }
 
@@ -56,7 +49,7 @@ func (v *view) isKeptForPods(i *instanceView) bool {
 		return false
 	}
 	for _, a := range v.Absences {
-		if a.Keeps(!i.isDetached()) && slices.Contains(a.Nodes, i.Node.Name) {
+		if slices.Contains(a.Keeps, i.Node.Name) {
 			return true
 		}
 	}
@@ -82,7 +75,7 @@ func (v *view) awaitsPods() bool {
 		if a.Stuck {
 			return true
 		}
-		for _, node := range a.Nodes {
+		for _, node := range a.Left {
 			if !present[node] {
 				return true
 			}
@@ -111,7 +104,7 @@ func (v *view) absenceError() *AbsenceError {
 	allOverdue := true
 	for _, a := range v.Absences {
 		if a.Lasting {
-			e.Absences, failures = append(e.Absences, a), append(failures, a.Failure)
+			e.Absences = append(e.Absences, a)
 			allOverdue = allOverdue && a.Overdue
 		}
 	}
@@ -119,10 +112,10 @@ func (v *view) absenceError() *AbsenceError {
 		return nil
 	}
 
-	e.Why = "a workload cannot run without its old node: "
+	e.Why = "a workload cannot move to a new node: "
 	if allOverdue {
-		e.Why = "a workload has not got its pods back within --drain-timeout: "
+		e.Why = "a workload has not moved within --drain-timeout: "
 	}
-	e.Why += v.describeFailures(failures)
+	e.Why += v.describeFailures(append(failures, e.Absences[0].Failure))
 	return e
 }

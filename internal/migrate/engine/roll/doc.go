@@ -14,7 +14,8 @@
 // A roll is stricter:
 //
 //   - It also validates before each drain, and requires the control plane's static pods and each member of etcd to work.
-//   - It terminates a drained node only when the evicted pods run elsewhere; see package workload.
+//   - It stops a working pod only when its successor is ready or has been tried, and terminates a drained node only when its pods run
+//     elsewhere; see package workload.
 //   - It waits for the operator to replace a group with drainAndTerminate: false.
 //   - It stops at a detached instance that has no Node and is older than the run. kOps terminates it, although it may be a working
 //     machine whose Node was deleted.

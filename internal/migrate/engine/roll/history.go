@@ -79,7 +79,7 @@ func (h *history) observe(s Snapshot, o Options) {
 		return
 	}
 	for _, a := range s.Absences {
-		if a.Needs != NeedsNode { // it has a deadline of its own, while a node has the roll's
+		if !a.Until.IsZero() { // it has a deadline of its own, while a wait for a node has the roll's
 			h.progressed = s.Time
 		}
 	}

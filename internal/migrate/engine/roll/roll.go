@@ -226,6 +226,9 @@ func (r *Roll) startAction(ctx, waits context.Context, a action) error {
 	if a.verb != terminate && a.verb != detach {
 		ctx = waits
 	}
+	if soon := time.Now().Add(r.Interval / 10); a.verb == drain && soon.Before(r.due) {
+		r.due = soon // a drain evicts what the next observation allows
+	}
 	r.history.beginAction(a, time.Now())
 	go func() { r.results <- result{a, r.performAction(ctx, a)} }()
 	return nil

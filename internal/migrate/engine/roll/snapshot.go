@@ -24,7 +24,7 @@ type Snapshot struct {
 	Etcd string
 	// Causes are the cluster's own reasons for its failures, such as a webhook that refuses new pods. They fail nothing themselves.
 	Causes []Failure
-	// Absences are the workloads that miss evicted pods.
+	// Absences are the workloads whose pods are moving.
 	Absences []Absence
 }
 

@@ -208,7 +208,7 @@ func (v *view) needsHandover(i *instanceView) bool {
 // expectsNewsSoon reports whether pods are starting, on a new node or after an eviction. Each stage of that takes seconds, and the next
 // begins only when the roll has seen its end.
 func (v *view) expectsNewsSoon() bool {
-	isStarting := func(a Absence) bool { return a.Needs == NeedsTime && !a.Stuck }
+	isStarting := func(a Absence) bool { return a.ChangesSoon }
 	isJoiningNode := func(i *instanceView) bool { return i.status == joining && i.Node != nil && !i.isHealthy() }
 	hasJoiningNode := func(g *groupView) bool { return g.count(isJoiningNode) > 0 }
 

@@ -40,7 +40,7 @@ func (v *view) deadline() (first time.Time) {
 		first = v.history.progressed.Add(v.JoinTimeout + v.MinReady)
 	}
 	for _, a := range v.Absences {
-		if a.Needs != NeedsNode && (first.IsZero() || a.Until.Before(first)) {
+		if !a.Until.IsZero() && (first.IsZero() || a.Until.Before(first)) {
 			first = a.Until
 		}
 	}

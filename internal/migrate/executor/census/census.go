@@ -44,6 +44,11 @@ func (c Census) Compare(ctx context.Context) (total int, short []roll.Failure, _
 		return 0, nil, reconcile.ErrNoCensus
 	}
 
+	loadEvictions := func(ctx context.Context, value any) error { return c.env.ReadJSON(ctx, c.env.Evictions(), value) }
+	if err := retry.Call(ctx, func() error { return before.AddLater(ctx, loadEvictions) }); err != nil {
+		return 0, nil, err
+	}
+
 	pods, err := c.listPods(ctx)
 	if err != nil {
 		return 0, nil, err

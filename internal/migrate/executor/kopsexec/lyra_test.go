@@ -91,6 +91,7 @@ func (unsupervised) Terminating(string, string) error                           
 func (unsupervised) Finish(context.Context, []roll.Replacement, roll.Progress) error { return nil }
 func (unsupervised) APIDown(func() []journal.Successor) error                        { return nil }
 func (unsupervised) APIUp() error                                                    { return nil }
+func (unsupervised) LeaveWorkloads([]roll.Absence)                                   {}
 func (unsupervised) GiveUp(string, string) error                                     { return nil }
 func (unsupervised) IsTerminating(string) bool                                       { return false }
 func (unsupervised) Awaiting(roll.Wait)                                              {}

@@ -2,7 +2,6 @@ package kopsexec_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -28,20 +27,31 @@ func TestHealthyWorkloadsThatTolerateACordonStopNoMigration(t *testing.T) {
 		for _, w := range c.workloads {
 			a.checkWhole(w.Key(), progress)
 		}
-		a.checkNodesAreOpen()
+		a.checkNothingIsLeft()
 	})
 }
 
+func TestAPodThatToleratesEveryTaintIsKeptIfItsImageIsLost(t *testing.T) {
+	forEachKind(t, func(t *testing.T, kind workloadtest.Kind) {
+		legacy := workloadtest.Workload{Kind: kind, Name: "legacy", Replicas: 2, ToleratesAll: true, Fault: workloadtest.ImageNotFound}
+		a := setupWithApps(t, appCluster{workloads: []workloadtest.Workload{legacy}})
+
+		a.checkUntouched(victim, a.wantStopFor("not found", nil))
+	})
+}
+
+// The role allows no trial, so only the termination shows that the pod cannot start.
 func TestAPodThatReturnsToItsDrainedNodeIsFollowedPastTheTermination(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		legacy := workloadtest.Workload{Name: "legacy", Replicas: 2, OnePerNode: true, ToleratesAll: true, Fault: workloadtest.ImageNotFound}
-		a := setupWithApps(t, appCluster{workloads: []workloadtest.Workload{legacy}})
+		a := setupWithApps(t, appCluster{releasedRole: true, workloads: []workloadtest.Workload{legacy}})
 
-		result, progress := a.wantEnd(runstate.EndedStopped, journal.Forward, nil)
+		result, progress := a.pass(journal.Forward, nil)
 
+		a.checkStopNames(map[string]string{victim: "not found"}, result, progress)
 		least := a.apps.Record(victim).LeastReady
-		if least != 1 || !strings.Contains(result.Why, victim) || !strings.Contains(result.Why, "not found") {
-			t.Errorf("%d pods were left, want 1; stopped for %s\n%s\n%s", least, result.Why, a.apps.History(victim), progress)
+		if least != 1 {
+			t.Errorf("%d pods were left, want 1\n%s\n%s", least, a.apps.History(victim), progress)
 		}
 	})
 }

@@ -3,17 +3,16 @@ package kopsexec_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"regexp"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
+	"github.com/muster-dev/muster/internal/testing/killtest"
 	"github.com/muster-dev/muster/internal/testing/workloadtest"
 )
 
@@ -32,7 +31,11 @@ func (d dice) seconds(least, most int) time.Duration {
 
 // cluster returns a cluster with a surge, and without workloads.
 func (d dice) cluster(seed int) appCluster {
-	c := appCluster{seed: uint64(seed), workers: d.between(2, 6), controlPlane: 3, maxAway: d.IntN(4), bootTime: d.seconds(0, 90), restricted: d.oneIn(4)}
+	c := appCluster{seed: uint64(seed), workers: d.between(2, 6), controlPlane: 3, maxAway: d.IntN(5), bootTime: d.seconds(0, 90)}
+	if d.oneIn(4) {
+		c.restricted = d.oneIn(2)
+		c.releasedRole = !c.restricted
+	}
 	if d.oneIn(3) {
 		c.controlPlane = 1
 	}
@@ -46,7 +49,10 @@ func (d dice) cluster(seed int) appCluster {
 // workload returns a workload that starts and stops at an ordinary pace.
 func (d dice) workload(kind workloadtest.Kind, name string, replicas int) workloadtest.Workload {
 	w := workloadtest.Workload{Kind: kind, Name: name, Replicas: replicas, Pull: d.seconds(0, 20), Startup: d.seconds(0, 40), Shutdown: d.seconds(0, 30)}
-	w.NoProbe = d.oneIn(4)
+	w.NoProbe, w.UsesConfig = d.oneIn(4), d.oneIn(4)
+	if d.oneIn(8) {
+		w.Shutdown = 3 * time.Minute
+	}
 
 	if kind == workloadtest.Custom {
 		w.Lag = d.seconds(0, 20)
@@ -77,6 +83,33 @@ func (d dice) crasher() workloadtest.Workload {
 	return w
 }
 
+// database is the key of the workload that others depend on.
+const database = "shop/db"
+
+// specialWorkload returns a healthy workload that is easily taken for a broken one, or that cannot surge.
+func (d dice) specialWorkload() workloadtest.Workload {
+	w := d.workload(workloadtest.Deployment, "special", d.between(1, 3))
+
+	switch d.IntN(7) {
+	case 0:
+		w.Recreate = true
+	case 1:
+		w.ReadWriteOnce, w.Replicas = true, 1
+	case 2:
+		w.FullQuota, w.Namespace = true, "tenant"
+	case 3:
+		w.HasLeader, w.Replicas = true, 2
+	case 4:
+		w.HasLeader, w.Replicas, w.Kind = true, 2, workloadtest.StatefulSet
+	case 5:
+		w.ServiceSelectsHash = true
+	case 6:
+		w.PullsAlways = true
+	}
+
+	return w
+}
+
 // everydayWorkloads returns workloads that keep changing, and some that have never worked. None is a reason to stop.
 func (d dice) everydayWorkloads() []workloadtest.Workload {
 	rolling := d.withBudget(d.workload(workloadtest.Deployment, "rolling", d.between(1, 8)))
@@ -93,8 +126,15 @@ func (d dice) everydayWorkloads() []workloadtest.Workload {
 	stumbles := []workloadtest.Fault{workloadtest.SandboxFails, workloadtest.MountFails, workloadtest.AttachFails, workloadtest.Crash}
 	stumbling.Fault, stumbling.FaultAttempts = stumbles[d.IntN(len(stumbles))], d.between(1, 2)
 
+	// On a new node, it works, crashes once, and works again.
+	flaky := d.workload(workloadtest.Deployment, "flaky", d.between(1, 3))
+	flaky.Fault, flaky.FaultAttempts, flaky.WorksFor = workloadtest.CrashLater, 1, d.seconds(5, 300)
+
+	api := d.withBudget(d.workload(workloadtest.Deployment, "api", d.between(1, 4)))
+	api.DependsOn = database
+
 	candidates := []workloadtest.Workload{
-		rolling, scaled, stumbling, d.crasher(),
+		rolling, scaled, stumbling, flaky, api, d.crasher(), d.specialWorkload(),
 		d.withBudget(d.workload(workloadtest.StatefulSet, "queue", d.between(1, 3))),
 		d.withBudget(d.workload(workloadtest.Custom, "postgres", d.between(1, 3))),
 		{Kind: workloadtest.CronJob, Name: "report", Every: d.seconds(60, 300), RunFor: d.seconds(5, 120)},
@@ -105,7 +145,10 @@ func (d dice) everydayWorkloads() []workloadtest.Workload {
 		{Name: "unpullable", Fault: workloadtest.ImageNotFound, FaultEverywhere: true},
 	}
 
-	chosen := []workloadtest.Workload{d.withBudget(d.workload(workloadtest.Deployment, "web", d.between(2, 10)))}
+	db := d.workload(workloadtest.StatefulSet, "db", 1)
+	db.Startup, db.ReadWriteOnce = d.seconds(10, 180), true
+
+	chosen := []workloadtest.Workload{db, d.withBudget(d.workload(workloadtest.Deployment, "web", d.between(2, 10)))}
 	for _, w := range candidates {
 		if !d.oneIn(3) {
 			chosen = append(chosen, w)
@@ -170,83 +213,6 @@ func healthyCluster(seed int) appCluster {
 	return c
 }
 
-// checkNoLoss fails the test if a node was terminated before its pods were back, or a workload lost a second pod before one had
-// worked on a new node. It does not look at the workload with the key givenUp.
-func (a *appSetup) checkNoLoss(progress *trace, givenUp string) {
-	a.t.Helper()
-
-	var faults []string
-	for _, end := range a.apps.Terminations() {
-		for _, missing := range end.Missing {
-			onlyLacksNodes := a.noSurge && missing.WithoutNode == missing.Pods
-			if !onlyLacksNodes && missing.Workload != givenUp {
-				faults = append(faults, fmt.Sprintf("%s was terminated at %s without %+v", end.Node, end.At.Format(time.TimeOnly), missing))
-				faults = append(faults, a.apps.History(missing.Workload))
-			}
-		}
-
-		if len(end.Undrained) > 0 {
-			faults = append(faults, fmt.Sprintf("%s was terminated with %v", end.Node, end.Undrained))
-		}
-
-		for _, key := range end.Overtaken {
-			if a.maxAway <= 1 && key != givenUp {
-				faults = append(faults, fmt.Sprintf("%s was drained before %s had its pods back", end.Node, key), a.apps.History(key))
-			}
-		}
-	}
-
-	for _, w := range a.workloads {
-		record := a.apps.Record(w.Key())
-		if record.MostMissingUnproven > 1 && w.Key() != givenUp {
-			faults = append(faults, fmt.Sprintf("%s missed %d pods before one was ready on a new node", w.Key(), record.MostMissingUnproven))
-			faults = append(faults, a.apps.History(w.Key()))
-		}
-	}
-
-	if len(faults) > 0 {
-		a.t.Errorf("%s\n%s\n%s", strings.Join(faults, "\n"), a.appCluster, progress)
-	}
-}
-
-// checkNodesAreOpen fails the test if a node is cordoned, or has another taint than that of the control plane.
-func (a *appSetup) checkNodesAreOpen() {
-	a.t.Helper()
-
-	// The Node of a terminated instance stays until the booter looks again.
-	terminated := map[string]bool{}
-	for _, end := range a.apps.Terminations() {
-		terminated[end.Node] = true
-	}
-
-	for _, name := range a.kube.Nodes() {
-		n := a.kube.Node(name)
-		if n == nil || terminated[name] {
-			continue
-		}
-
-		if n.Spec.Unschedulable {
-			a.t.Errorf("%s is still cordoned", name)
-		}
-
-		for _, taint := range n.Spec.Taints {
-			if taint != (corev1.Taint{Key: "node-role.kubernetes.io/control-plane", Effect: corev1.TaintEffectNoSchedule}) {
-				a.t.Errorf("%s still has the taint %s", name, taint.ToString())
-			}
-		}
-	}
-}
-
-// checkWhole fails the test unless a workload has all its pods.
-func (a *appSetup) checkWhole(key string, progress *trace) {
-	a.t.Helper()
-
-	record := a.apps.Record(key)
-	if record.Ready != record.Replicas {
-		a.t.Errorf("%s has %d of %d pods\n%s\n%s\n%s", key, record.Ready, record.Replicas, a.apps.History(key), a.appCluster, progress)
-	}
-}
-
 func forEachSeed(t *testing.T, seeds int, test func(t *testing.T, seed int)) {
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -256,14 +222,61 @@ func forEachSeed(t *testing.T, seeds int, test func(t *testing.T, seed int)) {
 	}
 }
 
+// disturb returns the workloads' API. In two of three cases, shop/web is rolled out or scaled while its first pod moves.
+func (a *appSetup) disturb(d dice) http.RoundTripper {
+	const web = "shop/web"
+	delay, replicas := d.seconds(0, 30), d.between(1, 10)
+
+	switch d.IntN(3) {
+	case 0:
+		a.disturbed = web
+		return a.duringMove("web", delay, func() { a.apps.Rollout(web) })
+	case 1:
+		a.disturbed = web
+		return a.duringMove("web", delay, func() { a.apps.Scale(web, replicas) })
+	}
+
+	return a.apps
+}
+
+// migrateRoughly runs the migration while a workload is disturbed. With one seed in five, a process is killed at a random moment of
+// the moves, and with another two processes are. A new one then continues.
+func (a *appSetup) migrateRoughly(seed int) (reconcile.Result, *trace) {
+	a.t.Helper()
+
+	d := newDice(3000 + seed)
+	api := a.disturb(d)
+
+	for range max(0, seed%5-2) {
+		fuse, changesLeft, points := &killtest.Fuse{}, d.between(1, 4*a.workers), d.between(1, 12)
+		result, progress := a.passMortal(fuse, afterEach(api, func(r *http.Request) {
+			if !changesPod(r, "") {
+				return
+			}
+
+			changesLeft--
+			if changesLeft == 0 {
+				fuse.DieAfter(points)
+			}
+		}), nil)
+		if fuse.Dead() == nil {
+			return result, progress
+		}
+
+		a.breakLockAfter(d.seconds(0, 180))
+	}
+
+	return a.pass(journal.Forward, a.by(api))
+}
+
 func TestHealthyWorkloadsStopNoMigration(t *testing.T) {
 	forEachSeed(t, healthySeeds, func(t *testing.T, seed int) {
 		a := setupWithApps(t, healthyCluster(seed))
 
-		_, progress := a.wantEnd(runstate.EndedDone, journal.Forward, nil)
+		result, progress := a.migrateRoughly(seed)
 
-		a.checkNoLoss(progress, "")
-		a.checkNodesAreOpen()
+		a.checkEnded(runstate.EndedDone, result, progress)
+		a.checkMoves(progress)
 	})
 }
 
@@ -272,77 +285,74 @@ type obstacle struct {
 	workloadtest.Workload
 	// reason is a part of what Kubernetes says about it. If only an event has that, withoutEvents matches what the pod itself shows.
 	reason, withoutEvents string
+	// showsInTrial is true if a dry run or a trial pod meets it, so that no pod has to be evicted.
+	showsInTrial bool
+	// hitsOldNodes is true if an evicted pod cannot be put back. An older role cannot save such a workload.
+	hitsOldNodes bool
 }
 
 var obstacles = []obstacle{
-	{workloadtest.Workload{Fault: workloadtest.ImageNotFound}, "not found", ""},
-	{workloadtest.Workload{NodeSelector: oldLabel}, "didn't match Pod's node affinity/selector", ""},
-	{workloadtest.Workload{VolumeZone: oldZone}, "didn't match PersistentVolume's node affinity", ""},
-	{workloadtest.Workload{Fault: workloadtest.Crash}, "CrashLoopBackOff", ""},
-	{workloadtest.Workload{Fault: workloadtest.Crash, NoProbe: true}, "CrashLoopBackOff", ""},
-	{workloadtest.Workload{Fault: workloadtest.SandboxFails}, "failed to assign an IP address", "ContainerCreating"},
-	{workloadtest.Workload{Fault: workloadtest.MountFails}, "hostPath type check failed", "ContainerCreating"},
-	{workloadtest.Workload{Fault: workloadtest.AttachFails}, "Could not attach volume", "ContainerCreating"},
-	{workloadtest.Workload{Fault: workloadtest.CreateContainerError}, "apparmor profile not found", ""},
-	{workloadtest.Workload{Fault: workloadtest.RunContainerError}, "OCI runtime create failed", ""},
-	{workloadtest.Workload{Fault: workloadtest.NeverReady}, "Readiness probe failed", "is not ready"},
+	{Workload: workloadtest.Workload{Fault: workloadtest.ImageNotFound}, reason: "not found", showsInTrial: true},
+	{Workload: workloadtest.Workload{NodeSelector: oldLabel}, reason: "didn't match Pod's node affinity/selector"},
+	{Workload: workloadtest.Workload{VolumeZone: oldZone}, reason: "didn't match PersistentVolume's node affinity"},
+	{Workload: workloadtest.Workload{Fault: workloadtest.Crash}, reason: "CrashLoopBackOff"},
+	{Workload: workloadtest.Workload{Fault: workloadtest.Crash, NoProbe: true}, reason: "CrashLoopBackOff"},
+	{Workload: workloadtest.Workload{Fault: workloadtest.SandboxFails}, reason: "failed to assign an IP address", withoutEvents: "ContainerCreating", showsInTrial: true},
+	{Workload: workloadtest.Workload{Fault: workloadtest.MountFails}, reason: "hostPath type check failed", withoutEvents: "ContainerCreating", showsInTrial: true},
+	{Workload: workloadtest.Workload{Fault: workloadtest.AttachFails}, reason: "Could not attach volume", withoutEvents: "ContainerCreating"},
+	{Workload: workloadtest.Workload{Fault: workloadtest.CreateContainerError}, reason: "apparmor profile not found", showsInTrial: true},
+	{Workload: workloadtest.Workload{Fault: workloadtest.RunContainerError}, reason: "OCI runtime create failed"},
+	{Workload: workloadtest.Workload{Fault: workloadtest.NeverReady}, reason: "Readiness probe failed", withoutEvents: "is not ready"},
+	{Workload: workloadtest.Workload{Fault: workloadtest.CrashLater, WorksFor: 5 * time.Second}, reason: "CrashLoopBackOff"},
+	{Workload: workloadtest.Workload{Fault: workloadtest.ImageNotFound, PullsAlways: true}, reason: "not found", showsInTrial: true, hitsOldNodes: true},
+	{Workload: workloadtest.Workload{Fault: workloadtest.CreationDenied}, reason: "the image is not signed", showsInTrial: true, hitsOldNodes: true},
+	{Workload: workloadtest.Workload{Fault: workloadtest.SecretDeleted}, reason: `"legacy" not found`, showsInTrial: true, hitsOldNodes: true},
+	{Workload: workloadtest.Workload{Fault: workloadtest.ConfigMapDeleted}, reason: `"legacy" not found`, showsInTrial: true, hitsOldNodes: true},
 }
 
-// victim is the key of the workload that cannot start on new nodes.
-const victim = "shop/legacy"
-
-// brokenCluster returns the cluster of a seed, and a regular expression for the reason of its stop. Obstacles and kinds take turns.
-func brokenCluster(seed int) (c appCluster, reason string) {
+// brokenCluster returns the cluster of a seed, and what keeps its victim from moving. Obstacles and kinds take turns.
+func brokenCluster(seed int) (appCluster, obstacle) {
 	d := newDice(1000 + seed)
-	c = d.cluster(seed)
+	c := d.cluster(seed)
 
 	kinds := []workloadtest.Kind{workloadtest.Deployment, workloadtest.StatefulSet, workloadtest.Custom}
 	o := obstacles[seed%len(obstacles)]
+	if o.hitsOldNodes {
+		c.restricted, c.releasedRole = false, false
+	}
+	if c.restricted && o.withoutEvents != "" {
+		o.reason = o.withoutEvents
+	}
 
 	w := d.withBudget(d.workload(kinds[seed%len(kinds)], "legacy", d.between(1, 5)))
-	w.Fault, w.NoProbe, w.NodeSelector, w.VolumeZone = o.Fault, o.NoProbe, o.NodeSelector, o.VolumeZone
+	w.Fault, w.WorksFor, w.NoProbe, w.PullsAlways = o.Fault, o.WorksFor, o.NoProbe, o.PullsAlways
+	w.NodeSelector, w.VolumeZone = o.NodeSelector, o.VolumeZone
+	if !w.NoProbe && d.oneIn(3) {
+		w.DependsOn = database
+	}
 	c.workloads = append(d.everydayWorkloads(), w)
 
-	if c.restricted && o.withoutEvents != "" {
-		return c, o.withoutEvents
-	}
-
-	return c, regexp.QuoteMeta(o.reason)
-}
-
-// wantStopFor runs the migration, and expects a stop that names the victim and a reason, with all of the victim's pods running.
-func (a *appSetup) wantStopFor(reason string, change func(*kopsexec.Config)) runstate.Stop {
-	a.t.Helper()
-
-	result, progress := a.wantEnd(runstate.EndedStopped, journal.Forward, change)
-	if !strings.Contains(result.Why, victim) || !regexp.MustCompile(reason).MatchString(result.Why) {
-		a.t.Errorf("the stop lacks %s or %q: %s\n%s", victim, reason, result.Why, a.appCluster)
-	}
-
-	if result.Stop.Cause != runstate.CauseWorkload || len(result.Stop.Workloads) != 1 {
-		a.t.Errorf("the stop has the cause %q and the workloads %+v, want %s alone", result.Stop.Cause, result.Stop.Workloads, victim)
-	}
-
-	a.checkWhole(victim, progress)
-	a.checkNoLoss(progress, "")
-	a.checkNodesAreOpen()
-
-	return result.Stop
+	return c, o
 }
 
 func TestAWorkloadThatCannotStartOnNewNodesStopsTheMigrationWithAllItsPods(t *testing.T) {
 	forEachSeed(t, brokenSeeds, func(t *testing.T, seed int) {
-		c, reason := brokenCluster(seed)
+		c, o := brokenCluster(seed)
 		a := setupWithApps(t, c)
 
-		stop := a.wantStopFor(reason, nil)
+		result, progress := a.migrateRoughly(seed)
+
+		a.checkStoppedFor(regexp.QuoteMeta(o.reason), result, progress)
+		if o.showsInTrial && c.hasFullRole() {
+			a.checkUntouched(victim, progress)
+		}
 		if t.Failed() {
 			return
 		}
 
 		// A budget still protects the pods that are left, so the operator gives it up together with the workload.
 		a.apps.DeleteBudget(victim)
-		_, progress := a.wantEnd(runstate.EndedDone, journal.Forward, func(c *kopsexec.Config) { c.IgnorePods = stop.IgnorePods })
-		a.checkNoLoss(progress, victim)
+		_, progress = a.wantEnd(runstate.EndedDone, journal.Forward, ignoring(result.Stop.IgnorePods...))
+		a.checkMoves(progress, victim)
 	})
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -25,6 +27,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
 	"github.com/muster-dev/muster/internal/testing/workloadtest"
 )
 
@@ -45,19 +48,24 @@ type appCluster struct {
 	maxAway      int           // default: as the spec says
 	podsPerNode  int           // that fit on a worker; default 110
 	restricted   bool          // Muster has the narrowest Kubernetes role
+	releasedRole bool          // Muster has the role of release a9bfe0d
 	bootTime     time.Duration // of a new instance; default up to 10 s
 	workloads    []workloadtest.Workload
 }
 
 // String describes a cluster for the message of a failed test.
 func (c appCluster) String() string {
-	text := fmt.Sprintf("%d workers, %d control-plane nodes, no surge %t, --max-away %d, restricted role %t", c.workers, c.controlPlane, c.noSurge, c.maxAway, c.restricted)
+	text := fmt.Sprintf("%d workers, %d control-plane nodes, no surge %t, --max-away %d, restricted role %t, released role %t",
+		c.workers, c.controlPlane, c.noSurge, c.maxAway, c.restricted, c.releasedRole)
 	for _, w := range c.workloads {
 		text += fmt.Sprintf("\n  %+v", w)
 	}
 
 	return text
 }
+
+// hasFullRole reports whether Muster may release pods, and create trial pods.
+func (c appCluster) hasFullRole() bool { return !c.restricted && !c.releasedRole }
 
 // appSetup is a setup with simulated workloads, and the plan of its migration.
 type appSetup struct {
@@ -66,6 +74,8 @@ type appSetup struct {
 	aws  kopstest.FakeAWS
 	apps *workloadtest.Cluster
 	file plan.File
+	// disturbed is the key of a workload that the test rolls out or scales.
+	disturbed string
 }
 
 // setupWithApps returns a cluster whose workloads have been running for an hour. Call it in a synctest bubble.
@@ -110,8 +120,11 @@ func (a *appSetup) startApps(booter *kopstest.Booter) {
 	}
 
 	a.apps = workloadtest.Start(a.kube, a.seed, a.workloads...)
-	if a.restricted {
+	switch {
+	case a.restricted:
 		a.apps.Forbid(workloadtest.RestrictedRole)
+	case a.releasedRole:
+		a.apps.Forbid(workloadtest.ReleasedRole)
 	}
 	if a.operator != nil {
 		a.operator = appMachines{a.operator, a.apps}
@@ -209,11 +222,76 @@ func (a *appSetup) wantEnd(ended string, direction journal.Direction, change fun
 	a.t.Helper()
 
 	result, progress := a.pass(direction, change)
+	a.checkEnded(ended, result, progress)
+
+	return result, progress
+}
+
+func (a *appSetup) checkEnded(ended string, result reconcile.Result, progress *trace) {
+	a.t.Helper()
+
 	if result.Ended != ended {
 		a.t.Fatalf("%s in %s: %s; want %s\n%s%s\n%s", result.Ended, result.StepID, result.Why, ended, a.describePods(a.t.Context()), a.appCluster, progress)
 	}
+}
 
-	return result, progress
+// migrateUpTo runs a number of the migration's steps.
+func (a *appSetup) migrateUpTo(steps int) {
+	a.t.Helper()
+	a.reconcileOnce(a.file, reconcile.Config{Gates: a.until(a.file, steps)}, a.connect)
+}
+
+// transportFunc is a function as an [http.RoundTripper].
+type transportFunc func(*http.Request) (*http.Response, error)
+
+func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// by makes an executor send its requests to an API.
+func (a *appSetup) by(api http.RoundTripper) func(*kopsexec.Config) {
+	return func(c *kopsexec.Config) { c.Kube = kubetest.ClientBy(a.t, "", api) }
+}
+
+// afterEach returns an API that calls watch after each request to another. No two calls overlap.
+func afterEach(api http.RoundTripper, watch func(*http.Request)) http.RoundTripper {
+	var mu sync.Mutex
+
+	return transportFunc(func(r *http.Request) (*http.Response, error) {
+		response, err := api.RoundTrip(r)
+
+		mu.Lock()
+		defer mu.Unlock()
+		watch(r)
+
+		return response, err
+	})
+}
+
+// changesPod reports whether a request creates, patches, evicts or deletes a pod in the namespace shop whose name has a prefix.
+func changesPod(r *http.Request, prefix string) bool {
+	name, isPod := strings.CutPrefix(r.URL.Path, "/api/v1/namespaces/shop/pods")
+	isChange := r.Method != http.MethodGet && !r.URL.Query().Has("dryRun")
+
+	return isPod && isChange && strings.HasPrefix(strings.TrimPrefix(name, "/"), prefix)
+}
+
+// duringMove returns the workloads' API. It calls do once, some time after the first pod of a Deployment has begun to move.
+func (a *appSetup) duringMove(name string, delay time.Duration, do func()) http.RoundTripper {
+	var began time.Time
+	var once sync.Once
+
+	return afterEach(a.apps, func(r *http.Request) {
+		if began.IsZero() && changesPod(r, name+"-") {
+			began = time.Now()
+		}
+		if !began.IsZero() && time.Since(began) >= delay {
+			once.Do(do)
+		}
+	})
+}
+
+// ignoring gives an executor the values of --ignore-pod.
+func ignoring(values ...string) func(*kopsexec.Config) {
+	return func(c *kopsexec.Config) { c.IgnorePods = values }
 }
 
 // describePods lists the pods of the workloads that are not ready, for the message of a failed test.

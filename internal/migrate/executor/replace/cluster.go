@@ -35,8 +35,6 @@ type rollCluster struct {
 	notChecked sync.Map
 	// watch follows the evicted pods. It is nil outside a step.
 	watch *workload.Watch
-	// absences are those of the latest observation.
-	absences []roll.Absence
 	// causes has the cluster's reasons for failures that last.
 	causes causeCache
 }
@@ -45,7 +43,7 @@ type rollCluster struct {
 func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	s, err := c.observe(ctx)
 	if err != nil && c.watch != nil {
-		c.watch.MissedObservation(ctx)
+		c.watch.MissedObservation()
 	}
 	return s, err
 }
@@ -119,10 +117,7 @@ func (c *rollCluster) reportAPI(ctx context.Context, w step.Snapshot, s roll.Sna
 
 // Drain cordons a node and evicts its pods, retrying errors within DrainWithin. Blocked pods and a denial are definite results.
 func (c *rollCluster) Drain(ctx context.Context, node string, log func(string)) error {
-	paced, err := c.watch.BeginDrain(ctx, node)
-	if err != nil {
-		return err
-	}
+	paced := c.watch.BeginDrain(node)
 	defer paced.End()
 
 	began, subject := time.Now(), "drain of "+node
@@ -132,7 +127,7 @@ func (c *rollCluster) Drain(ctx context.Context, node string, log func(string)) 
 		}
 		return began.Add(c.DrainWithin)
 	}
-	config := drain.Config{Client: c.env.Kube, RetryInterval: min(c.env.Poll, drain.DefaultRetryInterval), Pace: paced.Pace}
+	config := drain.Config{Client: c.env.Kube, RetryInterval: min(c.env.Poll, drain.DefaultRetryInterval), Pacer: paced}
 	config.OnWait = func(line string, first drain.BlockedPod) {
 		c.sup.Awaiting(roll.Wait{Subject: subject, What: line, Budget: first.Budget, Since: began, Until: deadline()})
 	}

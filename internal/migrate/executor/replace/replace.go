@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
@@ -29,18 +30,20 @@ type Options struct {
 	// PostDrainDelay is the pause between a drain and the termination. With 0, connections
 	// to evicted pods may be cut.
 	PostDrainDelay time.Duration
-	// IgnorePods are patterns of NAMESPACE/NAME of pods that validation ignores, and that no node is kept for.
-	// Each has passed [CheckPodPattern].
+	// IgnorePods are the pods that validation ignores, and that no node is kept for, as NAMESPACE/NAME or as
+	// NAMESPACE/KIND/NAME of their workload. Each has passed [CheckPodPattern].
 	IgnorePods []string
 	// DrainWithin bounds one drain, and then the wait for an evicted pod to come back. Default 15 minutes, as in kOps.
 	DrainWithin time.Duration
 }
 
-// CheckPodPattern validates a NAMESPACE/NAME glob of [Options.IgnorePods], the pods that cluster validation ignores.
+// CheckPodPattern validates a glob of [Options.IgnorePods], the pods that cluster validation ignores.
 func CheckPodPattern(pattern string) error {
-	namespace, name, _ := strings.Cut(pattern, "/")
-	if _, err := path.Match(pattern, ""); err != nil || namespace == "" || name == "" || strings.Contains(name, "/") {
-		return fmt.Errorf("%q is not a pod pattern; want NAMESPACE/NAME, in which * matches any text, such as 'kube-system/metrics-server-*'", humanize.Short(pattern))
+	parts := strings.Split(pattern, "/")
+	isComplete := (len(parts) == 2 || len(parts) == 3) && !slices.Contains(parts, "")
+
+	if _, err := path.Match(pattern, ""); err != nil || !isComplete {
+		return fmt.Errorf("%q is not a pod pattern; want NAMESPACE/NAME or a workload's NAMESPACE/KIND/NAME, in which * matches any text, such as 'kube-system/metrics-server-*'", humanize.Short(pattern))
 	}
 	return nil
 }
@@ -51,6 +54,17 @@ func (o Options) IgnoresPod(namespace, name string) bool {
 		matches, _ := path.Match(pattern, namespace+"/"+name) // see CheckPodPattern
 		return matches
 	})
+}
+
+// ignores reports whether one of [Options.IgnorePods] matches a pod or its workload. A kind may be written in any case.
+func (o Options) ignores(workload health.Ref, pod string) bool {
+	for _, pattern := range o.IgnorePods {
+		if matches, _ := path.Match(strings.ToLower(pattern), workload.Pattern()); matches {
+			return true
+		}
+	}
+
+	return o.IgnoresPod(workload.Namespace, pod)
 }
 
 // Replacer replaces the nodes of one cluster.

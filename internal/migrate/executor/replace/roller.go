@@ -28,8 +28,6 @@ type roller struct {
 	sup      reconcile.Supervisor
 	run      Run
 	cluster  *rollCluster
-	// interrupted is closed when the operator interrupts the run; nil if the roll has not run.
-	interrupted <-chan struct{}
 }
 
 // newRoller sets up a step's rolling replacement of nodes, by Auto Scaling and Karpenter or by kops delete instance.
@@ -69,7 +67,6 @@ func (r *roller) Run(ctx context.Context) error {
 	if r.env.Kube == nil {
 		return step.ErrNoKube
 	}
-	r.interrupted = ctx.Done()
 	if err := r.restoreGroupSizes(ctx); err != nil {
 		return err
 	}
@@ -99,21 +96,30 @@ func (r *roller) Run(ctx context.Context) error {
 }
 
 // CleanUp implements [reconcile.Roller]. It first gathers why new instances have not joined, since it may terminate them. It ends by
-// putting back the evicted pods that are stuck.
+// undoing the moves of pods.
 func (r *roller) CleanUp(ctx context.Context) (evidence string, err error) {
 	if r.env.Kube == nil {
 		return "", step.ErrNoKube
 	}
 	defer r.env.InvalidateSnapshot()
+
+	failed := r.cluster.watch.Stop()
 	evidence = bootprobe.Diagnose(ctx, r.env, r.run.Step.ID.Replaces())
 	note, err := r.Roll.CleanUp(ctx)
-	if _, unobserved := errors.AsType[*roll.UnobservedError](err); unobserved {
+
+	_, unobserved := errors.AsType[*roll.UnobservedError](err)
+	if unobserved {
+		// A rollback may be waiting to bring the API back. It cleans up again afterwards.
+		brief, cancel := context.WithTimeout(ctx, step.RequestTimeout)
+		defer cancel()
+		_ = r.cleanUpPods(brief, failed, nil)
+
 		return evidence + note, err
 	}
 
-	returned, failed := r.putPodsBack(ctx)
-	if returned != "" && note != "" {
-		returned += "\n"
+	observe := func(ctx context.Context) error {
+		_, err := r.cluster.Observe(ctx)
+		return err
 	}
-	return evidence + returned + note, errors.Join(err, failed)
+	return evidence + note, errors.Join(err, r.cleanUpPods(ctx, failed, observe))
 }

@@ -145,10 +145,8 @@ func podFailure(p *corev1.Pod) (roll.Failure, bool) {
 // isIgnoredPod reports whether a pod is exempt from validation. dns-controller has a check of its own while nodes need it, and
 // cannot work on a control-plane node without gossip.
 func (c *rollCluster) isIgnoredPod(p *corev1.Pod) bool {
-	if p.Namespace == metav1.NamespaceSystem && p.Labels["k8s-app"] == "dns-controller" {
-		return true
-	}
-	return c.IgnoresPod(p.Namespace, p.Name)
+	_, of := health.OwnersOf(p)
+	return health.IsDNSController(p) || c.ignores(of, p.Name)
 }
 
 // addGroups adds the control-plane groups, and the worker groups that the operator does not replace manually.

@@ -3,6 +3,7 @@ package replace
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
@@ -10,12 +11,16 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
-// newWatch returns what follows the pods that a roll evicts.
+// newWatch returns what moves the pods of a roll.
 func (r *Replacer) newWatch(sup reconcile.Supervisor, o roll.Options) *workload.Watch {
-	record := r.env.RunRecord("evictions.json", "Muster does not wait for the pods that it has evicted so far")
+	record := r.env.Evictions()
+
 	return workload.NewWatch(workload.Config{
-		Client: r.env.Kube, Ignores: r.IgnoresPod, GiveUp: sup.GiveUp, Log: sup.Note,
-		ControlPlane: o.ControlPlane, Rollback: o.Rollback, MinReady: o.MinReady, Timeout: r.DrainWithin, JoinTimeout: o.JoinTimeout,
+		Rules: workload.Rules{
+			Ignores: r.ignores, ControlPlane: o.ControlPlane, Rollback: o.Rollback,
+			MinReady: o.MinReady, Timeout: r.DrainWithin, JoinTimeout: o.JoinTimeout,
+		},
+		Client: r.env.Kube, Began: r.env.Began, GiveUp: sup.GiveUp, Log: sup.Note,
 		Load: func(ctx context.Context, value any) error { return r.env.ReadJSON(ctx, record, value) },
 		Save: func(ctx context.Context, value any) error {
 			if err := sup.CheckLock(ctx); err != nil {
@@ -26,15 +31,32 @@ func (r *Replacer) newWatch(sup reconcile.Supervisor, o roll.Options) *workload.
 	})
 }
 
-// watchPods returns the workloads that miss evicted pods. It journals whether one is stuck, so that a stop is urgent even if this process
-// is killed.
+// watchPods returns the workloads whose pods are moving. It journals whether one lacks pods and is stuck, so that a stop is urgent even if
+// this process is killed.
 func (c *rollCluster) watchPods(ctx context.Context, s roll.Snapshot, pods []workload.Pod) ([]roll.Absence, error) {
 	absences, err := c.watch.Observe(ctx, s, pods)
 	if err != nil {
 		return nil, err
 	}
 
-	c.absences = absences
-	isDown := slices.ContainsFunc(absences, func(a roll.Absence) bool { return a.Stuck && !a.KeptAllPods })
+	isDown := slices.ContainsFunc(absences, func(a roll.Absence) bool { return a.Stuck && a.LacksPods })
 	return absences, reconcile.RecordState(c.sup.Recording(ctx), runstate.WorkloadDown, isDown)
+}
+
+// cleanUpPods undoes the moves of a roll that has ended early, and tells the supervisor how that leaves the workloads. The arguments are
+// those of a [workload.Cleanup].
+func (r *roller) cleanUpPods(ctx context.Context, failed []roll.Absence, observe func(context.Context) error) error {
+	const subject = "evicted pods"
+	defer r.sup.Awaiting(roll.Wait{Subject: subject})
+
+	began := time.Now()
+	left, err := r.cluster.watch.CleanUp(ctx, workload.Cleanup{
+		Failed: failed, Observe: observe, Poll: r.env.Poll / 2,
+		Awaiting: func(what string, until time.Time) {
+			r.sup.Awaiting(roll.Wait{Subject: subject, What: what, Since: began, Until: until})
+		},
+	})
+	r.sup.LeaveWorkloads(left)
+
+	return err
 }

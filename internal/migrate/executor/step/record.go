@@ -25,6 +25,11 @@ func (e *Env) RunRecord(name, without string) Record {
 	return Record{runstate.Key(e.Problem.Cluster, e.Run, name), without}
 }
 
+// Evictions returns the record in which a run follows the pods that it moves.
+func (e *Env) Evictions() Record {
+	return e.RunRecord(runstate.EvictionsName, "Muster does not wait for the pods that it has evicted so far")
+}
+
 // ReadJSON reads a record; a missing one is no error.
 func (e *Env) ReadJSON(ctx context.Context, r Record, into any) error {
 	o, err := e.Store.Get(ctx, r.Key)

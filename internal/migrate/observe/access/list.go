@@ -146,6 +146,16 @@ func (j Job) changes() []Use {
 			allow("get", core, "replicationcontrollers"),
 			allow("list", core, "events"),
 		}},
+		{Purpose: "start a Deployment's new pod before the old one stops", Rules: []Rule{
+			allow("patch", core, "pods"),
+			allow("list", core, "persistentvolumeclaims"),
+		}},
+		// Muster also asks whether the Secrets of a pod exist. RBAC cannot allow that without their values, so it is left to the trial pod.
+		{Purpose: "try a workload's next pod before the present one is evicted", Rules: []Rule{
+			allow("create delete", core, "pods"),
+			allow("get", core, "configmaps persistentvolumeclaims"),
+			allow("get list", "batch", "cronjobs"),
+		}},
 		{Purpose: "put back a broken pod whose disruption budget refuses an eviction", Rules: []Rule{
 			allow("delete", core, "pods"),
 		}},

@@ -3,6 +3,7 @@ package nextpod
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -46,7 +47,7 @@ type Owner struct {
 	claimTemplates []string
 }
 
-// Object has the fields of all built-in owners, some of which custom resources imitate. It is decoded from JSON.
+// Object has the fields of all built-in owners. It is decoded from JSON.
 type Object struct {
 	Metadata metav1.ObjectMeta
 	Spec     struct {
@@ -86,7 +87,7 @@ func (r *Reader) Owner(ctx context.Context, ref health.Ref) (Owner, error) {
 	var object Object
 	path, hasScale, err := r.locate(ctx, ref)
 	if err == nil {
-		err = decode(ctx, r.get(path), &object)
+		object, err = r.readObject(ctx, path, ref.IsCustom())
 	}
 
 	switch {
@@ -110,6 +111,27 @@ func (r *Reader) Owner(ctx context.Context, ref health.Ref) (Owner, error) {
 	return owner, nil
 }
 
+// readObject decodes only the replicas of a custom resource. Its other fields may have the names of built-in ones, and other contents.
+func (r *Reader) readObject(ctx context.Context, path string, isCustom bool) (o Object, err error) {
+	if !isCustom {
+		err = decode(ctx, r.get(path), &o)
+		return o, err
+	}
+
+	var custom struct {
+		Metadata metav1.ObjectMeta
+		Spec     struct{ Replicas json.RawMessage }
+	}
+	err = decode(ctx, r.get(path), &custom)
+
+	o.Metadata = custom.Metadata
+	if replicas, notANumber := strconv.Atoi(string(custom.Spec.Replicas)); notANumber == nil {
+		o.Spec.Replicas = &replicas
+	}
+
+	return o, err
+}
+
 // AsOwner returns what the object says of its pods. ref has its kind.
 func (o Object) AsOwner(ref health.Ref) Owner {
 	owner := Owner{Ref: ref, UID: o.Metadata.UID, Generation: o.Metadata.Generation, HasReplicas: true}
@@ -120,9 +142,7 @@ func (o Object) AsOwner(ref health.Ref) Owner {
 
 	failure, _ := o.condition("ReplicaFailure")
 	owner.Refusal = failure.Message
-	if !ref.IsCustom() {
-		owner.template = cmp.Or(o.Spec.Template, o.Spec.JobTemplate.Spec.Template)
-	}
+	owner.template = cmp.Or(o.Spec.Template, o.Spec.JobTemplate.Spec.Template)
 
 	switch {
 	case ref.Is("Job"):

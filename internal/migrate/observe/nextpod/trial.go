@@ -22,6 +22,9 @@ type Place struct {
 // trialLifetime ends the trial of a process that was killed.
 const trialLifetime = time.Hour
 
+// noProgram is a command that no image has.
+const noProgram = "/muster-only-tries-this-pod"
+
 // Trial returns a pod that needs all that next needs until its programs start: its images, its volumes, and the sources of its variables.
 // Each container has a command that no image has, so nothing runs. The pod has none of the application's labels, so no Service or
 // controller selects it. It mounts no claim, and has no priority with which it could displace another pod.
@@ -63,10 +66,33 @@ func WithoutResources(trial *corev1.Pod) *corev1.Pod {
 	return p
 }
 
+// HasPassed reports whether the kubelet has got as far as starting each container of a trial. A webhook may have added others.
+func HasPassed(trial *corev1.Pod) bool {
+	if health.IsReady(trial) {
+		return true
+	}
+
+	started := map[string]bool{}
+	for _, status := range trial.Status.ContainerStatuses {
+		state := status.State
+		hasEnded := state.Terminated != nil && state.Terminated.Reason != "ContainerStatusUnknown" // which the kubelet says of one that never began
+		started[status.Name] = hasEnded || state.Running != nil || state.Waiting != nil && state.Waiting.Reason == "RunContainerError"
+	}
+
+	for _, c := range trial.Spec.Containers {
+		isOurs := slices.Contains(c.Command, noProgram) || slices.Contains(c.Args, noProgram)
+		if isOurs && !started[c.Name] {
+			return false
+		}
+	}
+
+	return len(started) > 0
+}
+
 // disarm returns a container that the kubelet prepares like c, and that cannot start.
 func disarm(c corev1.Container, place Place) corev1.Container {
 	trial := corev1.Container{
-		Name: c.Name, Image: c.Image, ImagePullPolicy: c.ImagePullPolicy, Command: []string{"/muster-only-tries-this-pod"},
+		Name: c.Name, Image: c.Image, ImagePullPolicy: c.ImagePullPolicy, Command: []string{noProgram},
 		Env: c.Env, EnvFrom: c.EnvFrom, VolumeMounts: c.VolumeMounts, SecurityContext: c.SecurityContext,
 		Resources: corev1.ResourceRequirements{Requests: c.Resources.Requests, Limits: c.Resources.Limits},
 	}

@@ -27,6 +27,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -53,9 +54,16 @@ type Config struct {
 	RetryInterval time.Duration
 	// OnWait is called right before the drain logs what it waits for, with that line and the pod that it names. Default none.
 	OnWait func(line string, first BlockedPod)
-	// Pace calls evict for each of the node's pods when it may be evicted, and returns when it has done so for all. evict does not
-	// block. Default: all at once.
-	Pace func(ctx context.Context, pods []corev1.Pod, evict func(corev1.Pod)) error
+	// Pacer decides when each pod is evicted. Default: all at once.
+	Pacer Pacer
+}
+
+// A Pacer decides when the pods of one drain are evicted.
+type Pacer interface {
+	// Announce is told which pods the cordoned node has.
+	Announce(pods []corev1.Pod)
+	// AwaitTurn returns when a pod may be evicted. It is called concurrently, before each attempt.
+	AwaitTurn(ctx context.Context, pod *corev1.Pod) error
 }
 
 // DefaultRetryInterval is the default of [Config.RetryInterval].
@@ -118,9 +126,6 @@ var errNodeGone = errors.New("the node is gone")
 // did not complete returns a [*BlockedError].
 func Node(ctx context.Context, c Config, name string, log func(line string)) error {
 	c.Timeout, c.RetryInterval = cmp.Or(c.Timeout, defaultTimeout), cmp.Or(c.RetryInterval, DefaultRetryInterval)
-	if c.Pace == nil {
-		c.Pace = allAtOnce
-	}
 	within, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	switch err := Cordon(within, c.Client, name); {
@@ -180,11 +185,6 @@ func (d *drainer) listEvictablePods(ctx context.Context) ([]corev1.Pod, error) {
 	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return !health.IsEvictable(&p) }), err
 }
 
-// isProbe reports whether a pod is one of Muster's own, which it creates again where it needs them.
-func isProbe(p corev1.Pod) bool {
-	return p.Namespace == metav1.NamespaceSystem && strings.HasPrefix(p.Name, "muster-")
-}
-
 // evictAll evicts the pods in parallel, each when its turn has come, and waits until they are gone.
 func (d *drainer) evictAll(ctx context.Context) error {
 	pods, err := d.listEvictablePods(ctx)
@@ -192,46 +192,35 @@ func (d *drainer) evictAll(ctx context.Context) error {
 		return err
 	}
 
-	// An eviction that fails for good ends the wait of the pods whose turn has not come.
-	pacing, stopPacing := context.WithCancel(ctx)
-	defer stopPacing()
-	failures := make(chan error, len(pods))
-	var evictions sync.WaitGroup
-	paced := d.Pace(pacing, pods, func(p corev1.Pod) {
-		if metav1.GetControllerOf(&p) == nil && !isProbe(p) {
-			d.logf("pod %s/%s has no controller, so it will not be recreated after its eviction", p.Namespace, p.Name)
-		}
-		evictions.Go(func() {
-			if err := d.evictPod(ctx, p); err != nil {
-				failures <- err
-				stopPacing()
-			}
-		})
-	})
-	evictions.Wait()
-	close(failures)
-
-	var errs []error
-	for err := range failures {
-		errs = append(errs, err)
+	if d.Pacer != nil {
+		d.Pacer.Announce(pods)
 	}
-	if err := cmp.Or(errors.Join(errs...), paced); err != nil {
+
+	// An eviction that fails for good ends the wait of the others.
+	evictions, waits := errgroup.WithContext(ctx)
+	for _, p := range pods {
+		evictions.Go(func() error { return d.evictPod(ctx, waits, p) })
+	}
+	if err := evictions.Wait(); err != nil {
 		return err
 	}
+
 	return d.awaitDeletion(ctx, pods)
 }
 
-// allAtOnce is the default of [Config.Pace].
-func allAtOnce(_ context.Context, pods []corev1.Pod, evict func(corev1.Pod)) error {
-	for _, p := range pods {
-		evict(p)
-	}
-	return nil
-}
-
 // evictPod retries until the eviction is accepted or the pod is gone. Calls that the API server does not answer are retried.
-func (d *drainer) evictPod(ctx context.Context, p corev1.Pod) error {
-	for {
+// Canceling waits ends only the time between two calls.
+func (d *drainer) evictPod(ctx, waits context.Context, p corev1.Pod) error {
+	for isFirst := true; ; isFirst = false {
+		if d.Pacer != nil {
+			if err := d.Pacer.AwaitTurn(waits, &p); err != nil {
+				return err
+			}
+		}
+		if owner, _ := health.OwnersOf(&p); isFirst && owner.Name == "" && !health.IsMusters(&p) {
+			d.logf("pod %s/%s has no controller, so it will not be recreated after its eviction", p.Namespace, p.Name)
+		}
+
 		err := d.Client.PolicyV1().Evict(ctx, &policyv1.Eviction{
 			ObjectMeta:    metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name},
 			DeleteOptions: &metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(p.UID))},
@@ -248,8 +237,8 @@ func (d *drainer) evictPod(ctx context.Context, p corev1.Pod) error {
 		}
 		select {
 		case <-time.After(d.RetryInterval):
-		case <-ctx.Done():
-			return ctx.Err()
+		case <-waits.Done():
+			return waits.Err()
 		}
 	}
 }

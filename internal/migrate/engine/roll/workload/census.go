@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
+	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
 )
 
 // A Census has the workloads of a cluster that had ready pods at one time. It is stored as JSON.
@@ -21,7 +24,7 @@ type Census struct {
 
 // Count is how many pods of a workload were ready.
 type Count struct {
-	Ref
+	health.Ref
 	Ready int `json:"ready"`
 }
 
@@ -37,10 +40,36 @@ func TakeCensus(pods []Pod) Census {
 	return c
 }
 
-func groupByWorkload(pods []Pod) map[Ref][]Pod {
-	groups := map[Ref][]Pod{}
+// AddLater adds the workloads that were deployed during the run, and have worked since. load is [Config.Load].
+func (c *Census) AddLater(ctx context.Context, load func(context.Context, any) error) error {
+	var s stored
+	if err := load(ctx, &s); err != nil {
+		return err
+	}
+
+	counted := map[health.Ref]bool{}
+	for _, before := range c.Workloads {
+		counted[before.Ref] = true
+	}
+	for _, e := range s.open().Entries {
+		if e.Ready > 0 && !counted[e.Workload] {
+			c.Workloads = append(c.Workloads, Count{e.Workload, e.Ready})
+		}
+	}
+
+	return nil
+}
+
+// works reports whether a pod is ready, and is not merely between two crashes. It is for a single look at the cluster.
+func (p *Pod) works() bool {
+	isLooping := p.restarts >= crashingRestarts && time.Since(p.readyChanged) < afterRestart
+	return p.ready && !isLooping
+}
+
+func groupByWorkload(pods []Pod) map[health.Ref][]Pod {
+	groups := map[health.Ref][]Pod{}
 	for _, p := range pods {
-		if p.isLive() && !p.unwatched && (!p.runsOnce || !p.hasOwner()) {
+		if p.live && !p.unwatched && (!p.runsOnce || !p.hasOwner()) {
 			groups[p.workload] = append(groups[p.workload], p)
 		}
 	}
@@ -59,7 +88,7 @@ func countReady(pods []Pod) (n int) {
 // Compare returns the workloads that have fewer ready pods than in the census, and have not been scaled down or deleted since. It makes
 // at most one request for each workload that has fewer pods.
 func (c Census) Compare(ctx context.Context, client typed.Client, pods []Pod) (short []roll.Failure) {
-	owners, byWorkload := ownerReader{client: client}, groupByWorkload(pods)
+	owners, byWorkload := nextpod.NewReader(client), groupByWorkload(pods)
 	for _, before := range c.Workloads {
 		now := byWorkload[before.Ref]
 		ready := countReady(now)
@@ -67,7 +96,7 @@ func (c Census) Compare(ctx context.Context, client typed.Client, pods []Pod) (s
 			continue
 		}
 
-		if why := explainShortfall(ctx, &owners, before.Ref, now); why != "" {
+		if why := explainShortfall(ctx, client, owners, before.Ref, now); why != "" {
 			reason := fmt.Sprintf("has %d of %d pods ready: %s", ready, before.Ready, why)
 			short = append(short, roll.Failure{Subject: before.String(), Reason: reason})
 		}
@@ -76,7 +105,7 @@ func (c Census) Compare(ctx context.Context, client typed.Client, pods []Pod) (s
 }
 
 // explainShortfall says why a workload has fewer ready pods than it had; empty if it wants no more.
-func explainShortfall(ctx context.Context, owners *ownerReader, workload Ref, pods []Pod) string {
+func explainShortfall(ctx context.Context, client typed.Client, owners *nextpod.Reader, workload health.Ref, pods []Pod) string {
 	var worst *Pod
 	for n, p := range pods {
 		if !p.works() && (worst == nil || p.trouble.kind > worst.trouble.kind) {
@@ -87,23 +116,23 @@ func explainShortfall(ctx context.Context, owners *ownerReader, workload Ref, po
 	case worst != nil && worst.trouble.text != "":
 		return "pod " + worst.Name + " " + worst.trouble.text
 	case worst != nil:
-		return "pod " + worst.Name + " " + explainByNode(ctx, owners.client, worst.node)
+		return "pod " + worst.Name + " " + explainByNode(ctx, client, worst.node)
 	case workload.Kind == "Pod":
 		return withoutController
 	}
 
-	state, err := owners.read(ctx, workload)
+	state, err := owners.Owner(ctx, workload)
 	switch {
 	case apierrors.IsForbidden(err):
 		return "it may have been scaled down, but the kubeconfig's user may not read it"
 	case err != nil:
 		return "it is unknown whether it was scaled down: " + quote("", err.Error())
-	case !state.hasReplicas:
+	case !state.HasReplicas:
 		return "it does not say how many pods it wants"
-	case state.wanted <= len(pods):
+	case state.Wanted <= len(pods):
 		return ""
-	case state.refusal != "":
-		return "a new pod " + troubleOfCreation(state.refusal).text
+	case state.Refusal != "":
+		return "a new pod " + troubleOfCreation(state.Refusal).text
 	}
 	return "a new pod has not been created"
 }

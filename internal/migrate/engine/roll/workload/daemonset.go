@@ -1,77 +1,69 @@
 package workload
 
 import (
-	"cmp"
-	"context"
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
-// daemonKey names the pods of one DaemonSet in one pool of nodes.
-type daemonKey struct {
-	owner Ref
-	pool  string
-}
+// judgeDaemonSets reports the DaemonSets that work on an old node of a pool, and on none of its new ones. No drain evicts their pods, but
+// each termination would take one away for good. The critical ones are a part of the nodes' validation.
+func (d *decider) judgeDaemonSets() {
+	before := d.ledger.DaemonSets
+	d.ledger.DaemonSets = map[string]clock{}
 
-// judgeDaemonSets returns the DaemonSets that work on all old nodes of a pool, and on none of its new ones. No drain evicts their pods,
-// but each termination would take one away for good.
-func (w *Watch) judgeDaemonSets(ctx context.Context) (all []roll.Absence) {
-	pools := map[daemonKey][]*observedPod{}
-	for owner, pods := range w.seen.byOwner {
-		if !owner.isDaemonSet() || w.abandoned[owner] {
+	for _, workload := range d.workloads {
+		if !workload.Is("DaemonSet") {
 			continue
 		}
-		for _, p := range pods {
-			if n := w.seen.nodes[p.node]; n.healthy && p.isLive() && !p.critical {
-				key := daemonKey{owner, n.pool}
-				pools[key] = append(pools[key], p)
+
+		pools := map[string][]*observedPod{}
+		for _, p := range d.byWorkload[workload] {
+			if n := d.nodes[p.node]; n.healthy && p.live && !p.critical {
+				pools[n.pool] = append(pools[n.pool], p)
+			}
+		}
+
+		for _, pool := range slices.Sorted(maps.Keys(pools)) {
+			key := workload.Namespace + "/" + workload.Name + " " + pool
+			c := before[key]
+			if d.judgeDaemonSet(workload, pools[pool], &c) {
+				d.ledger.DaemonSets[key] = c
 			}
 		}
 	}
-
-	waits := map[daemonKey]*wait{}
-	byName := func(a, b daemonKey) int {
-		return cmp.Or(compareRefs(a.owner, b.owner), strings.Compare(a.pool, b.pool))
-	}
-	for _, key := range slices.SortedFunc(maps.Keys(pools), byName) {
-		s, isShort := w.shortfallOfDaemonSet(key.owner, pools[key])
-		if !isShort {
-			continue
-		}
-		if p := s.down[0]; w.Ignores(p.Namespace, p.Name) {
-			if p.trouble.kind != noTrouble {
-				w.giveUp(key.owner, ignoredByOperator)
-			}
-			continue
-		}
-
-		waits[key] = cmp.Or(w.daemons[key], &wait{})
-		if absence := w.judge(ctx, waits[key], s); !w.abandons(key.owner, key.owner, absence) {
-			all = append(all, absence)
-		}
-	}
-	w.daemons = waits
-	return all
 }
 
-// shortfallOfDaemonSet compares a DaemonSet's pods on the old and the new nodes of a pool.
-func (w *Watch) shortfallOfDaemonSet(owner Ref, pods []*observedPod) (s shortfall, isShort bool) {
+// judgeDaemonSet compares a DaemonSet's pods on the old and the new nodes of a pool, and reports whether it keeps the old ones.
+func (d *decider) judgeDaemonSet(workload health.Ref, pods []*observedPod, c *clock) bool {
+	var working []string
+	var worst *observedPod
 	for _, p := range pods {
-		n := w.seen.nodes[p.node]
+		n := d.nodes[p.node]
 		switch {
-		case n.new && p.up, n.old && !p.up:
-			return shortfall{}, false // it works on new nodes, or was broken before
-		case n.new:
-			s.down = append(s.down, p)
-		case n.old:
-			s.nodes = append(s.nodes, p.node)
+		case n.new && p.up:
+			return false
+		case n.new && (worst == nil || p.trouble.kind > worst.trouble.kind):
+			worst = p
+		case n.old && (p.up || d.hasLapsed(p)):
+			working = append(working, p.node)
 		}
 	}
+	if worst == nil || len(working) == 0 {
+		return false
+	}
 
-	s.workload, s.patterns = owner, []string{pods[0].pattern}
-	s.up, s.level = len(s.nodes), len(s.nodes)+len(s.down)
-	return s, len(s.nodes) > 0 && len(s.down) > 0
+	if d.Ignores(workload, worst.Name) {
+		if worst.trouble.kind != noTrouble {
+			d.giveUp(workload, ignoredByOperator)
+		}
+		return false
+	}
+
+	r := d.judge(c, d.whyNotUp(&entry{Workload: workload}, worst, "pod "+worst.Name))
+	r.keeps = working
+	d.reports[workload] = append(d.reports[workload], r)
+
+	return true
 }

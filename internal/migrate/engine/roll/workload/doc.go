@@ -1,27 +1,27 @@
-// Package workload keeps a rolling replacement from losing applications.
+// Package workload keeps a rolling replacement from stopping a working pod on trust.
 //
-// A workload is whatever owns pods. There are too many reasons why an old pod might not start again to check them in advance. But a
-// drained node still has all that its pods need, so it is terminated only when they run elsewhere.
+// A workload is whatever owns pods. Each of its pods on a node that is being replaced gets a move, whose states are in ledger.go:
 //
-// A [Watch] decides when each pod of a drain is evicted, follows the evicted pods from one observation to the next, and tells the roll
-// which workloads still miss some. [Watch.PutBack] returns those to their old nodes. A [Census] compares all workloads with what they
-// were before the run, whoever has drained the nodes.
+//   - A Deployment's pod surges. Muster releases it from its ReplicaSet, which starts a successor while the pod keeps serving. The pod
+//     is evicted when the successor is ready, and otherwise goes back into its ReplicaSet (surge.go).
+//   - Any other pod is tried first: the API server has to admit its successor, and a node has to prepare a harmless copy of it
+//     (trial.go). It is then evicted in its turn (turn.go), and its node stays until the successor is ready (follow.go).
+//   - A pod that ends by itself, and would not run again, is awaited (job.go).
 //
-// # What counts as missing
+// A [Census] compares all workloads with what they were before the run, whoever has drained the nodes.
 //
-// Pods are counted by their direct owner, such as a ReplicaSet. A rollout or an autoscaler scales that owner down, and so neither is
-// mistaken for a loss. An evicted pod is missing while all of this holds:
+// # Core and shell
 //
-//   - It was ready when it was evicted.
-//   - Its owner has fewer ready pods than it had then.
-//   - A pod that was created since is not ready, or the owner wants more pods than it has.
+// The function decide is pure. It takes the ledger and an observation, and returns the next ledger, the pods to evict, the nodes to keep,
+// the changes to make and the objects to read. A [Watch] reads those objects, stores the ledger, and only then makes the changes and lets
+// the drains evict. After a stop, [Watch.CleanUp] undoes all that is temporary, and puts stuck pods back on old nodes as a last resort.
 //
-// A pod whose successor has the same name, as in a StatefulSet, is missing until that successor is ready. One whose successor a
-// rollout has removed is missing while the rollout's own pods start, but for at most half of the timeout.
+// The transcripts in testdata show each rule. Between two observations they keep the ledger only as JSON.
 //
 // # Invariants
 //
-//   - An eviction is stored before it is made, so a process that resumes the run waits for the same pods.
+//   - A change is stored before it is made, so a process that resumes the run finishes or undoes it.
+//   - A released pod and a trial pod carry a label. One that the ledger does not know is cleaned up.
 //   - Until a pod of an owner has been ready on a new node, its workload misses at most one evicted pod. The exception is a node that
 //     gets its replacement only after its termination: if the first pod has no other node to go to, the others on that node follow.
 //   - Every wait has a deadline.

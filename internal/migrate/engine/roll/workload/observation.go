@@ -4,29 +4,48 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
 // afterRestart is how long a pod that has restarted must be ready. Without a readiness probe, a pod in a crash loop is Ready between
 // its crashes.
 const afterRestart = time.Minute
 
-// An observation is one snapshot of the cluster with its pods, indexed.
+// An observation is all that [decide] knows of the cluster: one snapshot with its pods, the drains, and the answers to earlier reads.
 type observation struct {
-	// began is when the pods were listed.
-	began time.Time
+	// now is when the pods were listed.
+	now   time.Time
 	nodes map[string]node
+	// drained has the old nodes that the roll has cordoned.
+	drained []string
 	// booting is true while a node is on its way.
 	booting bool
 
-	// replacedNext are the nodes that the roll has drained or drains, and whose replacement comes after their termination.
-	replacedNext []string
-
-	pods    map[podID]*observedPod
-	byOwner map[Ref][]*observedPod
-	// owners has the owners of each workload: during a rollout, a Deployment has several.
-	owners map[Ref][]Ref
+	pods map[podID]*observedPod
+	// byWorkload has the watched pods, and workloads its keys in the order of the list.
+	byWorkload map[health.Ref][]*observedPod
+	workloads  []health.Ref
+	byNode     map[string][]*observedPod
+	// trials has the trial pods, by namespace and name.
+	trials map[string]*observedPod
 	// proven has the owners of which a pod is up on a new node.
-	proven map[Ref]bool
+	proven map[health.Ref]bool
+
+	// drains are in the order in which they began. next has the nodes whose replacement works, and whose drain is about to begin.
+	drains []drainRequest
+	next   []string
+	// stopping is true once the roll has ended early.
+	stopping bool
+	facts    map[read]fact
+	// failures has the errors of the latest changes, by the namespace and name of their pod.
+	failures map[string]error
+}
+
+// A drainRequest has the pods that the drain of a node wants to evict, as of the time listed.
+type drainRequest struct {
+	node   string
+	pods   []podID
+	listed time.Time
 }
 
 // node is the Node of an instance that the roll knows.
@@ -36,103 +55,141 @@ type node struct {
 	// old nodes are replaced by this roll, and new ones stay. Some are neither, such as the control plane while workers are replaced.
 	old, new bool
 	healthy  bool
-	cordoned bool
-	// drainedByRoll is true if the roll has cordoned it.
-	drainedByRoll bool
-	// replacedLater is true if its replacement is launched only after its termination.
-	replacedLater bool
+	// cordoned is true whoever has cordoned it, and draining if the roll has.
+	cordoned, draining bool
+	// detached is true if its replacement is launched before its termination.
+	detached bool
 }
+
+// controlPlane is the pool of the control-plane nodes. No instance group can have that name.
+const controlPlane = "(control plane)"
+
+// isReplacedLater reports whether the node's replacement is launched only after its termination.
+func (n node) isReplacedLater() bool { return n.old && !n.detached }
 
 type observedPod struct {
 	Pod
-	// readySince is when the pod was first seen ready, by this machine's clock; zero if it is not ready.
-	readySince time.Time
+	// firstSeen and readySince are by this machine's clock. readySince is zero if the pod is not ready.
+	firstSeen, readySince time.Time
 	// up is true if it has been ready for long enough to be counted on.
 	up bool
-	// rebounded is true if it would be up, but has been scheduled onto a drained node.
-	rebounded bool
 }
 
 // newObservation indexes a snapshot. previous is nil for the first.
-func newObservation(c Config, s roll.Snapshot, pods []Pod, previous *observation) *observation {
+func newObservation(c Rules, s roll.Snapshot, pods []Pod, previous *observation) *observation {
 	o := &observation{
-		began: s.Time, nodes: map[string]node{},
-		pods: make(map[podID]*observedPod, len(pods)), byOwner: map[Ref][]*observedPod{}, owners: map[Ref][]Ref{}, proven: map[Ref]bool{},
+		now: s.Time, nodes: map[string]node{}, pods: make(map[podID]*observedPod, len(pods)),
+		byWorkload: map[health.Ref][]*observedPod{}, byNode: map[string][]*observedPod{},
+		trials: map[string]*observedPod{}, proven: map[health.Ref]bool{},
 	}
-	o.addNodes(c, s)
+	for _, g := range s.Groups {
+		o.addNodes(c, g)
+		o.addNextNodes(g)
+	}
 
 	for _, summary := range pods {
-		p := &observedPod{Pod: summary, readySince: o.firstSeenReady(summary, previous)}
-		p.up = p.ready && o.began.Sub(p.readySince) >= p.minReady(c)
+		p := &observedPod{Pod: summary}
+		o.setTimes(p, previous)
+		p.up = p.ready && o.now.Sub(p.readySince) >= p.minReady(c)
+
 		o.pods[p.podID] = p
-		if !p.hasOwner() || p.unwatched {
+		o.byNode[p.node] = append(o.byNode[p.node], p)
+		if p.isTrial {
+			o.trials[p.key()] = p
+		}
+		if p.unwatched {
 			continue
 		}
-		if o.byOwner[p.owner] == nil {
-			o.owners[p.workload] = append(o.owners[p.workload], p.owner)
+
+		if o.byWorkload[p.workload] == nil {
+			o.workloads = append(o.workloads, p.workload)
 		}
-		o.byOwner[p.owner] = append(o.byOwner[p.owner], p)
+		o.byWorkload[p.workload] = append(o.byWorkload[p.workload], p)
 		if p.up && o.nodes[p.node].new {
 			o.proven[p.owner] = true
 		}
 	}
 
-	// After the canary, a pod has to show that it stays ready only if no probe has tested it.
-	for owner := range o.proven {
-		for _, p := range o.byOwner[owner] {
-			p.up = p.up || p.ready && p.probed && p.restarts == 0
-		}
-	}
 	return o
 }
 
-func (o *observation) addNodes(c Config, s roll.Snapshot) {
-	for _, g := range s.Groups {
-		pool := g.Name
-		if g.ControlPlane {
-			pool = ""
-		}
-		staysForNow := g.ControlPlane && !c.ControlPlane
-		o.booting = o.booting || g.MissingCount() > 0
+func (o *observation) addNodes(c Rules, g roll.Group) {
+	pool := g.Name
+	if g.ControlPlane {
+		pool = controlPlane
+	}
+	staysForNow := g.ControlPlane && !c.ControlPlane
+	o.booting = o.booting || g.MissingCount() > 0
 
-		for _, i := range g.Instances {
-			healthy := i.Node != nil && i.Node.Problem == ""
-			isRecent := i.Launched.IsZero() || s.Time.Sub(i.Launched) < c.JoinTimeout
-			if !healthy && isRecent && !i.Outdated && !i.Warm && !i.Stopped {
-				o.booting = true
-			}
-			if i.Node != nil {
-				o.nodes[i.Node.Name] = node{
-					pool: pool, old: i.Outdated, new: !i.Outdated && !staysForNow, healthy: healthy,
-					cordoned: i.Node.Cordoned, drainedByRoll: i.Node.Draining, replacedLater: !i.Detached,
-				}
-				if i.Outdated && i.Node.Draining && !i.Detached {
-					o.replacedNext = append(o.replacedNext, i.Node.Name)
-				}
+	for _, i := range g.Instances {
+		healthy := i.Node != nil && i.Node.Problem == ""
+		isRecent := i.Launched.IsZero() || o.now.Sub(i.Launched) < c.JoinTimeout
+		mayJoin := isRecent && !i.Outdated && !i.Warm && !i.Stopped
+		if mayJoin && !healthy {
+			o.booting = true
+		}
+
+		if i.Node != nil && i.Outdated && i.Node.Draining {
+			o.drained = append(o.drained, i.Node.Name)
+		}
+		if i.Node != nil {
+			o.nodes[i.Node.Name] = node{
+				pool: pool, old: i.Outdated, new: !i.Outdated && !staysForNow, healthy: healthy,
+				cordoned: i.Node.Cordoned, draining: i.Node.Draining, detached: i.Detached,
 			}
 		}
 	}
 }
 
-// firstSeenReady returns since when a pod has been ready. It relies on the node's clock only for the time before the first observation.
-func (o *observation) firstSeenReady(p Pod, previous *observation) time.Time {
-	switch {
-	case !p.ready:
-		return time.Time{}
-	case previous == nil && p.readyAt.Before(o.began):
-		return p.readyAt
-	case previous == nil:
-		return o.began
+// addNextNodes finds the detached nodes that a group can do without already. The roll drains them in the same order, once their
+// replacements have been healthy for a while, and their load balancers have let them go. Their pods' successors can start meanwhile.
+func (o *observation) addNextNodes(g roll.Group) {
+	spare := -g.Desired
+	var detached []string
+	for _, i := range g.Instances {
+		if i.Node == nil || i.Node.Problem != "" || i.Node.Cordoned {
+			continue
+		}
+
+		spare++
+		if i.Outdated && i.Detached {
+			detached = append(detached, i.Node.Name)
+		}
 	}
 
-	if before := previous.pods[p.podID]; before != nil && before.ready && before.restarts == p.restarts {
-		return before.readySince
+	o.next = append(o.next, detached[:max(0, min(spare, len(detached)))]...)
+}
+
+// setTimes says since when a pod has been seen, and been ready. It trusts the node's clock only between two observations.
+func (o *observation) setTimes(p *observedPod, previous *observation) {
+	var before *observedPod
+	var earliest time.Time
+	if previous != nil {
+		before, earliest = previous.pods[p.podID], previous.now
 	}
-	return o.began
+
+	p.firstSeen = o.now
+	if before != nil {
+		p.firstSeen = before.firstSeen
+	}
+
+	reported := p.readyChanged.Add(time.Second) // the API has whole seconds
+	switch {
+	case !p.ready:
+		p.readySince = time.Time{}
+	case before != nil && before.ready && before.restarts == p.restarts && before.readyChanged.Equal(p.readyChanged):
+		p.readySince = before.readySince
+	case reported.After(o.now):
+		p.readySince = o.now
+	case reported.Before(earliest):
+		p.readySince = earliest
+	default:
+		p.readySince = reported
+	}
 }
 
 // minReady returns how long a pod must be ready until it counts as up.
-func (p Pod) minReady(c Config) time.Duration {
+func (p *Pod) minReady(c Rules) time.Duration {
 	switch {
 	case p.runsOnce:
 		return 0
@@ -142,63 +199,12 @@ func (p Pod) minReady(c Config) time.Duration {
 	return c.MinReady
 }
 
-// countUp returns how many pods of an owner are up.
-func (o *observation) countUp(owner Ref) (n int) {
-	for _, p := range o.byOwner[owner] {
-		if p.up {
-			n++
-		}
-	}
-	return n
-}
-
-// countUpInWorkload returns how many pods of a workload are up, whichever of its owners has them.
-func (o *observation) countUpInWorkload(workload Ref) (n int) {
-	for _, owner := range o.owners[workload] {
-		n += o.countUp(owner)
-	}
-	return n
-}
-
-// countLive returns how many pods an owner has, whether or not they work.
-func (o *observation) countLive(owner Ref) (n int) {
-	for _, p := range o.byOwner[owner] {
-		if p.isLive() {
-			n++
-		}
-	}
-	return n
-}
-
-// replacesNodeWithout reports whether a node is about to be replaced that has no pod of an owner left, and so does not wait for it.
-func (o *observation) replacesNodeWithout(owner Ref) bool {
-	for _, name := range o.replacedNext {
-		hasPod := false
-		for _, p := range o.byOwner[owner] {
-			if p.node == name && p.isLive() {
-				hasPod = true
-			}
-		}
-
-		if !hasPod {
-			return true
-		}
-	}
-	return false
-}
-
-// isInPlace reports whether a pod still exists, and has not begun to terminate.
-func (o *observation) isInPlace(id podID) bool {
+// inPlace returns a pod unless it is gone, has finished, or has begun to terminate.
+func (o *observation) inPlace(id podID) *observedPod {
 	p := o.pods[id]
-	return p != nil && p.isLive()
-}
-
-// namesake returns the pod that has taken an evicted pod's name; nil if there is none.
-func (o *observation) namesake(owner Ref, evicted podID) *observedPod {
-	for _, p := range o.byOwner[owner] {
-		if p.Name == evicted.Name && p.UID != evicted.UID && p.isLive() {
-			return p
-		}
+	if p == nil || !p.live {
+		return nil
 	}
-	return nil
+
+	return p
 }

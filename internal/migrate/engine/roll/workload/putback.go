@@ -10,213 +10,274 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/drain"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
+	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
+
+// A pod that was evicted, and whose successor is stuck on a new node, is put back as a last resort. The successor is deleted, and the
+// scheduler would choose that node again for the next. So the nodes that it must avoid have a taint until it has been scheduled.
+
+// A putBack is some stuck pods, and the nodes that their successors must avoid.
+type putBack struct {
+	pods  []*observedPod
+	avoid []string
+}
+
+// attempt says which nodes are closed to put a workload's pods back.
+type attempt int
 
 const (
-	// schedulingTimeout bounds how long the other nodes are closed for the pods of one old node.
-	schedulingTimeout = 2 * time.Minute
-	// schedulingPoll is short, since no other pod can be scheduled on those nodes meanwhile.
-	schedulingPoll = time.Second
+	notYet attempt = iota
+	// avoidNewNodes is enough for most pods, and leaves the old nodes open to the rest of the cluster.
+	avoidNewNodes
+	// avoidAllOthers is for a pod that needs something of its own node, such as an image that has left its registry.
+	avoidAllOthers
 )
 
-// PutBack returns the pods that are stuck to the nodes from which they were evicted. It goes by the latest observation, in which those
-// nodes have to be schedulable again. It returns the workloads that are on their way, and later observations show whether they arrive.
-//
-// A pod without a node needs no help. One that is stuck on another node is deleted, and the scheduler would choose that node again for
-// its successor. So all other nodes have a taint until the successor has been scheduled.
-func (w *Watch) PutBack(ctx context.Context) (workloads []string, err error) {
-	if err := w.lock(ctx); err != nil {
-		return nil, err
-	}
-	defer w.unlock()
-
-	moves := map[string]*move{} // by their destinations
-	for _, a := range w.sortedAccounts() {
-		homes := w.homesOf(a)
-		if !a.absence.Stuck || len(homes) == 0 {
+// planPutBacks returns what to put back of the workloads that are stuck, and records that in attempts. It goes by an observation in which
+// their old nodes are open again. It is a pure function.
+func planPutBacks(l *ledger, o *observation, stuck map[health.Ref]bool, attempts map[health.Ref]attempt) (all []putBack) {
+	byNodes := map[string]*putBack{}
+	for _, e := range l.Entries {
+		if !stuck[e.Workload] {
 			continue
 		}
-		workloads = append(workloads, a.Workload.String())
-		a.wait = wait{returning: true}
 
-		for _, p := range w.seen.byOwner[a.Owner] {
-			isSuccessor := !a.settled[p.podID] || w.seen.nodes[p.node].new
-			if !isSuccessor || !p.isLive() || p.up || p.node == "" || slices.Contains(homes, p.node) {
+		homes, before := o.homesOf(e), attempts[e.Workload]
+		for _, m := range e.Moves {
+			s := o.inPlace(m.Successor)
+			if m.State != starting || s == nil || s.node == "" || len(homes) == 0 || homes[s.node] {
 				continue
 			}
-			key := strings.Join(homes, " ")
-			if moves[key] == nil {
-				moves[key] = &move{homes: homes}
+
+			// The old node would ask the registry too.
+			isHopeless := s.trouble.byPull && s.pullsAlways
+			next := avoidNewNodes
+			if s.trouble.byPull || o.nodes[s.node].old {
+				next = avoidAllOthers
 			}
-			moves[key].pods = append(moves[key].pods, p)
+			if isHopeless || next <= before {
+				continue
+			}
+			attempts[e.Workload] = max(attempts[e.Workload], next)
+
+			avoid := o.nodesToAvoid(next, homes)
+			key := strings.Join(avoid, " ")
+			if byNodes[key] == nil {
+				byNodes[key] = &putBack{avoid: avoid}
+			}
+			byNodes[key].pods = append(byNodes[key].pods, s)
 		}
 	}
-	if len(moves) == 0 {
-		return workloads, nil
+
+	for _, key := range slices.Sorted(maps.Keys(byNodes)) {
+		all = append(all, *byNodes[key])
 	}
 
-	w.fenced, w.unsaved = true, true
-	if err := w.save(ctx); err != nil {
-		return workloads, err
-	}
-	for _, key := range slices.Sorted(maps.Keys(moves)) {
-		err = errors.Join(err, w.move(ctx, moves[key]))
-	}
-
-	// The taints have to go even if time has run out.
-	opening, cancel := context.WithTimeout(context.WithoutCancel(ctx), schedulingTimeout)
-	defer cancel()
-	return workloads, errors.Join(err, w.fence(opening, nil), w.save(opening))
+	return all
 }
 
-// A move is some pods that go back to the same nodes.
-type move struct {
-	homes []string
-	pods  []*observedPod
-}
+// homesOf returns the nodes to which a workload's missing pods can return: those that they came from, or else any old node.
+func (o *observation) homesOf(e *entry) map[string]bool {
+	isOpen := func(name string) bool { return o.nodes[name].old && !o.nodes[name].cordoned }
 
-// homesOf returns the nodes to which an owner's missing pods can return: those that they came from, or else any old node.
-func (w *Watch) homesOf(a *account) []string {
-	isOpen := func(name string) bool { return w.seen.nodes[name].old && !w.seen.nodes[name].cordoned }
-
-	var homes []string
-	for _, e := range a.missing(w.seen) {
-		if isOpen(e.Node) {
-			homes = append(homes, e.Node)
+	homes := map[string]bool{}
+	for _, m := range e.Moves {
+		if m.State.isMissing() && isOpen(m.Node) {
+			homes[m.Node] = true
 		}
 	}
-	if len(homes) == 0 {
-		for name := range w.seen.nodes {
-			if isOpen(name) {
-				homes = append(homes, name)
+	if len(homes) > 0 {
+		return homes
+	}
+
+	for name := range o.nodes {
+		if isOpen(name) {
+			homes[name] = true
+		}
+	}
+
+	return homes
+}
+
+func (o *observation) nodesToAvoid(a attempt, homes map[string]bool) (names []string) {
+	for name, n := range o.nodes {
+		isAvoided := n.new || n.old && a == avoidAllOthers
+		if isAvoided && !homes[name] && !n.cordoned {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+
+	return names
+}
+
+// putBack deletes some pods while the nodes that they must avoid are closed, and opens those as soon as the scheduler has answered.
+func (w *Watch) putBack(ctx context.Context, p putBack) (err error) {
+	closed := w.ledger.clone()
+	closed.NodesClosed = true
+	for _, e := range closed.Entries {
+		for _, m := range e.Moves {
+			if slices.Contains(p.pods, w.seen.pods[m.Successor]) {
+				m.clock = clock{} // the next successor gets its own time
 			}
 		}
 	}
-	slices.Sort(homes)
-	return slices.Compact(homes)
-}
+	if err := w.save(ctx, closed); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, w.openNodes(context.WithoutCancel(ctx))) }()
 
-// move deletes some pods while only their homes are open, and waits until their successors have been scheduled.
-func (w *Watch) move(ctx context.Context, m *move) error {
-	w.Log(fmt.Sprintf("putting %s back on %s; other nodes take no new pods meanwhile", humanize.Count(len(m.pods), "pod"), describeNodes(m.homes)))
-	if err := w.fence(ctx, m.homes); err != nil {
+	w.Log(fmt.Sprintf("putting %s back on old nodes; %s closed to new pods for a moment",
+		humanize.Count(len(p.pods), "pod"), describeClosed(p.avoid)))
+	if err := w.markClosed(ctx, p.avoid, true); err != nil {
 		return err
 	}
 
-	var errs []error
-	var deleted []*observedPod
-	for _, p := range m.pods {
-		if err := w.deletePod(ctx, p.podID); err != nil {
-			errs = append(errs, err)
-		} else {
-			deleted = append(deleted, p)
+	b := newBatch(ctx)
+	for _, pod := range p.pods {
+		b.do(pod.key(), func(ctx context.Context) error { return w.removePod(ctx, pod.podID) })
+	}
+	failures := b.wait()
+
+	deleted := slices.DeleteFunc(slices.Clone(p.pods), func(pod *observedPod) bool { return failures[pod.key()] != nil })
+	w.awaitScheduler(ctx, deleted)
+
+	return firstFailure("delete pod", failures)
+}
+
+func describeClosed(nodes []string) string {
+	if len(nodes) == 1 {
+		return "node " + nodes[0] + " is"
+	}
+
+	return humanize.Count(len(nodes), "node") + " are"
+}
+
+const (
+	// schedulingPoll is short, since no other pod can be scheduled on the closed nodes meanwhile.
+	schedulingPoll = time.Second
+	// longestShutdown bounds the wait for a deleted pod, before whose end a StatefulSet creates no other.
+	longestShutdown = 5 * time.Minute
+)
+
+// awaitScheduler returns when the scheduler has placed or refused a new pod for each deleted one. The next observation tells what has
+// become of them.
+func (w *Watch) awaitScheduler(ctx context.Context, deleted []*observedPod) {
+	ctx, cancel := context.WithTimeout(ctx, longestShutdown)
+	defer cancel()
+
+	for quietSince := time.Now(); time.Since(quietSince) < creationGrace && sleep(ctx, schedulingPoll) == nil; {
+		answered, terminates := w.checkScheduler(ctx, deleted)
+		if answered {
+			return
+		}
+		if terminates {
+			quietSince = time.Now()
 		}
 	}
-
-	// The next observation tells what has become of a pod that is not scheduled in time.
-	ctx, cancel := context.WithTimeout(ctx, schedulingTimeout)
-	defer cancel()
-	for !w.areRescheduled(ctx, m.homes, deleted) && ctx.Err() == nil {
-		select {
-		case <-time.After(schedulingPoll):
-		case <-ctx.Done():
-		}
-	}
-	return errors.Join(errs...)
 }
 
-func describeNodes(names []string) string {
-	if len(names) > 2 {
-		return fmt.Sprintf("%s old nodes", humanize.Thousands(len(names)))
-	}
-	return "node " + strings.Join(names, " and node ")
-}
-
-// deletePod evicts a pod that does not work. A budget may refuse that although the pod serves nobody, and then it is deleted.
-func (w *Watch) deletePod(ctx context.Context, id podID) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	options := metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(id.UID))}
-
-	err := w.Client.PolicyV1().Evict(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: id.Namespace, Name: id.Name}, DeleteOptions: &options})
-	if apierrors.IsTooManyRequests(err) {
-		err = w.deleteUnlessReady(ctx, id, options)
-	}
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
-		return fmt.Errorf("delete pod %s/%s: %w", id.Namespace, id.Name, err)
-	}
-	return nil
-}
-
-func (w *Watch) deleteUnlessReady(ctx context.Context, id podID, options metav1.DeleteOptions) error {
-	pods := w.Client.CoreV1().Pods(id.Namespace)
-	now, err := pods.Get(ctx, id.Name, metav1.GetOptions{})
-	if err != nil {
-		return err
-	}
-	if p := Summarize(now); p.ready && p.trouble.kind != crashing {
-		return errors.New("it has become ready, and its PodDisruptionBudget allows no disruption")
-	}
-	return pods.Delete(ctx, id.Name, options)
-}
-
-// areRescheduled reports whether the homes have got a new pod for each deleted one.
-func (w *Watch) areRescheduled(ctx context.Context, homes []string, deleted []*observedPod) bool {
-	lacking := map[Ref]int{}
+// checkScheduler reports whether each deleted pod has a successor that the scheduler has looked at, and whether one of them still terminates.
+func (w *Watch) checkScheduler(ctx context.Context, deleted []*observedPod) (answered, terminates bool) {
+	lacking, namespaces, isDeleted := map[health.Ref]int{}, map[string]bool{}, map[podID]bool{}
 	for _, p := range deleted {
 		lacking[p.owner]++
+		namespaces[p.Namespace], isDeleted[p.podID] = true, true
 	}
 
-	for _, home := range homes {
-		pods, err := drain.Pods(ctx, w.Client, home)
+	for namespace := range namespaces {
+		list, err := w.Client.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
-			return false
+			return false, false
 		}
-		for _, pod := range pods {
-			if p := Summarize(&pod); p.isLive() && w.seen.pods[p.podID] == nil {
+
+		for n := range list.Items {
+			p := Summarize(&list.Items[n])
+			isNew := p.live && w.seen.pods[p.podID] == nil
+			if isNew && (p.node != "" || p.trouble.kind == unschedulable) {
 				lacking[p.owner]--
 			}
+			terminates = terminates || isDeleted[p.podID]
 		}
 	}
 
 	for _, n := range lacking {
 		if n > 0 {
-			return false
+			return false, terminates
 		}
 	}
-	return true
+
+	return true, terminates
 }
 
-// fence closes all schedulable nodes but some to new pods. Without any, it opens all nodes again.
-func (w *Watch) fence(ctx context.Context, except []string) error {
-	nodes, err := w.Client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+// openTimeout bounds the attempts to open the nodes again.
+const openTimeout = 5 * time.Minute
+
+// openNodes removes the taint from all nodes. A node that keeps it takes no pods, so it tries again until that has worked.
+func (w *Watch) openNodes(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+
+	err := w.openNodesOnce(ctx)
+	for err != nil && !retry.IsPermanent(err) && sleep(ctx, schedulingPoll) == nil {
+		err = w.openNodesOnce(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("remove the taint %s: %w", drain.ClosedTaint, err)
+	}
+
+	open := w.ledger.clone()
+	open.NodesClosed = false
+
+	return w.save(ctx, open)
+}
+
+func (w *Watch) openNodesOnce(ctx context.Context) error {
+	listing, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	nodes, err := w.Client.CoreV1().Nodes().List(listing, metav1.ListOptions{})
 	if err != nil {
 		return fmt.Errorf("list nodes: %w", err)
 	}
 
-	var errs []error
-	for _, n := range nodes.Items {
-		closed := len(except) > 0 && !slices.Contains(except, n.Name) && !n.Spec.Unschedulable
-		if closed != drain.IsClosed(&n) {
-			errs = append(errs, w.setClosed(ctx, n, closed))
-		}
-	}
-	if err := errors.Join(errs...); err != nil || len(except) > 0 {
-		return err
+	var closed []string
+	for _, n := range slices.DeleteFunc(nodes.Items, func(n corev1.Node) bool { return !drain.IsClosed(&n) }) {
+		closed = append(closed, n.Name)
 	}
 
-	w.fenced, w.unsaved = false, true
-	return nil
+	return w.markClosed(ctx, closed, false)
 }
 
-func (w *Watch) setClosed(ctx context.Context, n corev1.Node, closed bool) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return drain.MarkClosed(ctx, w.Client, n.Name, closed)
+func (w *Watch) markClosed(ctx context.Context, nodes []string, closed bool) error {
+	b := newBatch(ctx)
+	for _, name := range nodes {
+		b.do(name, func(ctx context.Context) error { return drain.MarkClosed(ctx, w.Client, name, closed) })
+	}
+
+	return firstFailure("change node", b.wait())
+}
+
+// firstFailure returns the error of a batch; nil if all of it has succeeded.
+func firstFailure(operation string, failures map[string]error) error {
+	if len(failures) == 0 {
+		return nil
+	}
+
+	first := slices.Min(slices.Collect(maps.Keys(failures)))
+	return fmt.Errorf("%s %s: %w", operation, first, failures[first])
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
 }

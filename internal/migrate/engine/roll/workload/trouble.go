@@ -11,6 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
+	"github.com/muster-dev/muster/internal/migrate/tool/redact"
 )
 
 // A trouble is the cluster's own reason why a pod is not ready. The zero value is none: the pod may simply be starting.
@@ -20,6 +22,14 @@ type trouble struct {
 	text string
 	// patience is how long the trouble may last before it counts as lasting; 0 if time alone does not decide that.
 	patience time.Duration
+
+	// These say more about the cause. They are taken from the whole message, of which text may have only the ends.
+	byPull, byRoom, bySpread, byWebhook, byFullQuota bool
+}
+
+// refusedWith returns the trouble of an error that the cluster has returned.
+func refusedWith(text string, patience time.Duration) trouble {
+	return trouble{kind: refused, text: text, patience: patience}
 }
 
 type troubleKind int
@@ -56,13 +66,14 @@ func DescribeTrouble(p *corev1.Pod) string { return troubleOf(p).text }
 // troubleOf returns what a pod's status says against it.
 func troubleOf(p *corev1.Pod) trouble {
 	if p.Status.Phase == corev1.PodFailed && p.Status.Reason != "" {
-		return trouble{refused, "was ended by the kubelet: " + quote(p.Status.Reason, p.Status.Message), unlikely}
+		t := refusedWith("was ended by the kubelet: "+quote(p.Status.Reason, p.Status.Message), unlikely)
+		t.byRoom = strings.HasPrefix(p.Status.Reason, "OutOf")
+		return t
 	}
 
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable {
-			why, _, _ := strings.Cut(c.Message, " preemption:") // which only repeats it
-			return trouble{unschedulable, "cannot be scheduled: " + quote("", strings.TrimSuffix(why, ".")), unlikely}
+			return troubleOfScheduling(c.Message)
 		}
 	}
 
@@ -72,6 +83,18 @@ func troubleOf(p *corev1.Pod) trouble {
 		}
 	}
 	return trouble{}
+}
+
+// troubleOfScheduling knows the scheduler's reasons from pkg/scheduler/framework/plugins.
+func troubleOfScheduling(message string) trouble {
+	const spread = "didn't match pod topology spread constraints"
+	why, _, _ := strings.Cut(message, " preemption:") // which only repeats it
+
+	return trouble{
+		kind: unschedulable, text: "cannot be scheduled: " + quote("", strings.TrimSuffix(why, ".")), patience: unlikely,
+		byRoom:   strings.Contains(why, "Insufficient") || strings.Contains(why, "Too many pods"),
+		bySpread: strings.Count(why, spread) > strings.Count(why, spread+" (missing required label)"),
+	}
 }
 
 func containerStatuses(p *corev1.Pod) []corev1.ContainerStatus {
@@ -84,15 +107,16 @@ func containerStatuses(p *corev1.Pod) []corev1.ContainerStatus {
 // containerTrouble knows the kubelet's reasons from pkg/kubelet/images/types.go and pkg/kubelet/kuberuntime/kuberuntime_container.go.
 func containerTrouble(c corev1.ContainerStatus) trouble {
 	waiting := cmp.Or(c.State.Waiting, &corev1.ContainerStateWaiting{})
-	said := quote(waiting.Reason, waiting.Message)
 
 	switch waiting.Reason {
 	case "InvalidImageName", "ErrImageNeverPull":
-		return trouble{refused, "cannot get its image: " + said, definite}
+		return refusedWith("cannot get its image: "+quote(waiting.Reason, waiting.Message), definite)
 	case "ErrImagePull", "ImagePullBackOff", "ImageInspectError", "RegistryUnavailable", "SignatureValidationFailed":
-		return trouble{refused, "cannot pull its image: " + quote(waiting.Reason, shortenPullError(waiting.Message)), patienceWithPull(waiting.Message)}
+		t := refusedWith("cannot pull its image: "+quote(waiting.Reason, shortenPullError(waiting.Message)), patienceWithPull(waiting.Message))
+		t.byPull = true
+		return t
 	case "CreateContainerConfigError", "CreateContainerError", "RunContainerError", "PreCreateHookError", "PreStartHookError":
-		return trouble{refused, "has a container " + c.Name + " that cannot start: " + said, unlikely}
+		return refusedWith("has a container "+c.Name+" that cannot start: "+quote(waiting.Reason, waiting.Message), unlikely)
 	}
 
 	exit := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
@@ -146,30 +170,33 @@ func troubleOfEvent(e corev1.Event) trouble {
 	said := quote(e.Reason, e.Message)
 	switch e.Reason {
 	case "FailedCreate":
-		return troubleOfCreation(said)
+		return troubleOfCreation(e.Message)
 	case "FailedMount":
 		if strings.Contains(e.Message, "hostPath type check failed") || strings.HasSuffix(e.Message, "not found") {
-			return trouble{refused, "cannot mount a volume: " + said, unlikely}
+			return refusedWith("cannot mount a volume: "+said, unlikely)
 		}
-		return trouble{refused, "cannot mount a volume: " + said, slowDetach}
+		return refusedWith("cannot mount a volume: "+said, slowDetach)
 	case "FailedAttachVolume":
-		return trouble{refused, "cannot attach a volume: " + said, slowDetach}
+		return refusedWith("cannot attach a volume: "+said, slowDetach)
 	case "FailedCreatePodSandBox", "NetworkNotReady":
-		return trouble{refused, "cannot get a sandbox: " + said, doubtful}
+		return refusedWith("cannot get a sandbox: "+said, doubtful)
 	}
 	return trouble{text: "is not ready: " + said}
 }
 
 // troubleOfCreation is the trouble of a pod that the API server refuses. A webhook may be unreachable only because its own pod is moving.
-func troubleOfCreation(said string) trouble {
-	return trouble{refused, "cannot be created: " + said, unlikely}
+func troubleOfCreation(message string) trouble {
+	t := refusedWith("cannot be created: "+quote("", strings.TrimPrefix(message, "Error creating: ")), unlikely)
+	t.byWebhook, t.byFullQuota = strings.Contains(message, "failed calling webhook"), nextpod.IsFullQuota(message)
+
+	return t
 }
 
 // quote returns a reason and a message of the cluster as one line. A long message keeps both its ends, since that of a wrapped error has
-// the cause.
+// the cause. The cut could remove what shows a password to be one, so secrets are removed first.
 func quote(reason, message string) string {
 	const head, tail = 140, 140
-	message = strings.Join(strings.Fields(message), " ")
+	message = strings.Join(strings.Fields(redact.Text(message)), " ")
 	if len(message) > head+tail {
 		message = humanize.Clip(message, head) + " " + strings.ToValidUTF8(message[len(message)-tail:], "")
 	}
@@ -178,11 +205,4 @@ func quote(reason, message string) string {
 		return reason + message
 	}
 	return reason + ": " + message
-}
-
-// isCrowdedOut reports whether only a topology spread constraint keeps a pod from some node. A cordoned node still counts as a place
-// without pods, so such a pod may have to wait until that Node is deleted.
-func (t trouble) isCrowdedOut() bool {
-	const constraint = "didn't match pod topology spread constraints"
-	return t.kind == unschedulable && strings.Count(t.text, constraint) > strings.Count(t.text, constraint+" (missing required label)")
 }

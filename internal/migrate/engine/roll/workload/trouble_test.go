@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -38,7 +39,7 @@ func TestTheTroubleOfAPullHasTheImageOnceAndTheCause(t *testing.T) {
 		waiting := &corev1.ContainerStateWaiting{Reason: test.reason, Message: test.message}
 		got := containerTrouble(corev1.ContainerStatus{State: corev1.ContainerState{Waiting: waiting}})
 
-		want := trouble{refused, "cannot pull its image: " + test.reason + ": " + test.want, test.patience}
+		want := trouble{kind: refused, text: "cannot pull its image: " + test.reason + ": " + test.want, patience: test.patience, byPull: true}
 		if got != want {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}
@@ -61,5 +62,26 @@ func TestAContainerIsCrashingFromItsSecondRestartOn(t *testing.T) {
 		if got := containerTrouble(test.status); got.kind != test.want {
 			t.Errorf("%s: got %+v, want the kind %d", name, got, test.want)
 		}
+	}
+}
+
+func TestAContainersLastWordsAreRedactedBeforeTheyAreShortened(t *testing.T) {
+	const password = "hunter2hunter2"
+	for padding := range 400 {
+		log := strings.Repeat("x ", 200)[:padding] + " cannot reach postgres://app:" + password + "@db:5432/shop " + strings.Repeat("y ", 200)[:400-padding]
+
+		if got := quote("Error", log); strings.Contains(got, password) {
+			t.Fatalf("at position %d: %s", padding, got)
+		}
+	}
+}
+
+func TestTheCauseOfALongSchedulerMessageIsFoundInItsMiddle(t *testing.T) {
+	filler := strings.Repeat("1 node(s) had untolerated taint {dedicated: batch}, ", 4)
+
+	got := troubleOfScheduling("0/9 nodes are available: " + filler + "1 node(s) didn't match pod topology spread constraints, " + filler)
+
+	if !got.bySpread || strings.Contains(got.text, "topology") {
+		t.Errorf("got %+v, want a shortened text, and the constraint as its cause", got)
 	}
 }

@@ -1,291 +1,417 @@
 package workload
 
 import (
-	"context"
+	"cmp"
+	"math"
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
-	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
+	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
 )
 
-// A Drain is the eviction of one node's pods, for as long as the roll tries it.
-type Drain struct {
-	watch *Watch
-	*nodeDrain
+// This file opens the moves of the pods on leaving nodes, and decides when each of them surges or is evicted.
+
+// A queued move is one whose pod has not gone out yet.
+type queued struct {
+	*turn
+	move *move
+	pod  *observedPod
 }
 
-// nodeDrain is guarded by the watch's mutex.
-type nodeDrain struct {
-	node string
-	// waiting are the pods whose turn has not come, as of the time listed.
-	waiting []podID
-	listed  time.Time
-	// allowed are those whose turn has come, and is not stored yet. turns then receives them; it has room for all.
-	allowed []podID
-	turns   chan podID
-	// heldUp is the last time at which a pod on the node had to wait for an evicted pod of its workload.
-	heldUp time.Time
-}
-
-// BeginDrain registers the drain of a node. The caller calls [Drain.End].
-func (w *Watch) BeginDrain(ctx context.Context, node string) (Drain, error) {
-	if err := w.lock(ctx); err != nil {
-		return Drain{}, err
-	}
-	defer w.unlock()
-
-	d := &nodeDrain{node: node}
-	w.drains = append(w.drains, d)
-	return Drain{w, d}, nil
-}
-
-// End tells the watch that the drain evicts no more pods.
-func (d Drain) End() {
-	d.watch.busy <- struct{}{}
-	defer d.watch.unlock()
-	d.watch.drains = slices.DeleteFunc(d.watch.drains, func(other *nodeDrain) bool { return other == d.nodeDrain })
-}
-
-// HeldUp returns the last time at which the drain had to wait for evicted pods to come back; zero if it never had to. The watch has a
-// deadline for those, so that time need not count against the drain's own.
-func (d Drain) HeldUp() time.Time {
-	d.watch.busy <- struct{}{}
-	defer d.watch.unlock()
-	return d.heldUp
-}
-
-// Pace calls evict for each pod when its turn has come. It returns when it has done so for all of them, or ctx has ended.
-func (d Drain) Pace(ctx context.Context, pods []corev1.Pod, evict func(corev1.Pod)) error {
-	byID, turns := map[podID]corev1.Pod{}, make(chan podID, len(pods))
-	var waiting []podID
-	for _, p := range pods {
-		if summary := Summarize(&p); summary.unwatched || !summary.isLive() {
-			evict(p)
-			continue
-		}
-		byID[idOf(&p)], waiting = p, append(waiting, idOf(&p))
-	}
-
-	if err := d.watch.lock(ctx); err != nil {
-		return err
-	}
-	d.waiting, d.listed, d.allowed, d.turns = waiting, time.Now(), nil, turns
-	_ = d.watch.giveTurns(ctx) // the next observation tries again, and reports the error
-	d.watch.unlock()
-
-	for range len(byID) {
-		select {
-		case id := <-turns:
-			evict(byID[id])
-		case <-ctx.Done():
-			return ctx.Err()
+// takeTurns advances the waiting moves, node by node. The nodes that have evicted pods already come first.
+func (d *decider) takeTurns() {
+	moves, turns := map[podID]*move{}, map[health.Ref]*turn{}
+	begun := map[string]bool{}
+	for _, e := range d.ledger.Entries {
+		for _, m := range e.Moves {
+			moves[m.Pod] = m
+			begun[m.Node] = begun[m.Node] || m.State == allowed || m.State.isMissing()
+			if m.Trial != nil && !m.Troubled {
+				d.runningTrials++
+			}
 		}
 	}
-	return nil
+
+	for _, name := range d.leavingNodes(moves, begun) {
+		var queue []queued
+		for _, p := range d.byNode[name] {
+			m := moves[p.podID]
+			if m == nil {
+				m = d.openMove(p)
+			}
+			if m == nil {
+				continue
+			}
+
+			if turns[p.workload] == nil {
+				turns[p.workload] = d.newTurn(d.entries[p.workload])
+			}
+			queue = append(queue, queued{turns[p.workload], m, p})
+		}
+
+		waitsAsAWhole := d.nodes[name].isReplacedLater() && !begun[name] && slices.ContainsFunc(queue, queued.needsAnothersTurn)
+		for _, q := range queue {
+			q.advance(waitsAsAWhole)
+		}
+	}
 }
 
-func (w *Watch) isDraining(node string) bool {
-	return slices.ContainsFunc(w.drains, func(d *nodeDrain) bool { return d.node == node })
+// leavingNodes returns the nodes whose pods are moved.
+func (d *decider) leavingNodes(moves map[podID]*move, begun map[string]bool) (names []string) {
+	listed := map[string]bool{}
+	add := func(name string) {
+		if !listed[name] {
+			names, listed[name] = append(names, name), true
+		}
+	}
+
+	for _, first := range []bool{true, false} {
+		for _, drain := range d.drains {
+			if begun[drain.node] == first {
+				add(drain.node)
+			}
+		}
+	}
+	for _, name := range d.next {
+		add(name)
+	}
+
+	var others []string
+	for _, m := range moves {
+		if !m.State.isMissing() && !listed[m.Node] {
+			others = append(others, m.Node)
+		}
+	}
+	slices.Sort(others)
+	for _, name := range others {
+		add(name)
+	}
+
+	return names
 }
 
-// giveTurns decides by the latest observation which waiting pods may be evicted, stores that, and then tells their drains.
-func (w *Watch) giveTurns(ctx context.Context) error {
-	if !w.loaded {
+// openMove opens the move of a pod that works; nil for any other. Until its node is drained, nothing is opened that cannot be undone.
+func (d *decider) openMove(p *observedPod) *move {
+	isDue := d.asked[p.podID] || !d.nodes[p.node].draining && !d.draining[p.node] && !p.runsOnce
+	if !isDue || !d.needsMove(p) || d.Ignores(p.workload, p.Name) {
 		return nil
 	}
 
-	q := queue{Watch: w, holders: map[Ref]map[string]bool{}, begun: map[string]bool{}}
-	for _, a := range w.accounts {
-		for _, e := range a.Evictions {
-			if !a.hasOnlyRebounds(w.seen) || !w.waitsForRebound(e.Node) {
-				q.hold(a.Workload, e.Node)
-			}
-			q.begun[e.Node] = true
-		}
-	}
-	for _, d := range w.drains {
-		q.advance(ctx, d)
-		w.noteHoldUp(d)
-	}
+	m := &move{Pod: p.podID, Owner: p.owner, Node: p.node, State: waiting, Entered: d.now, RunsOnce: p.runsOnce}
+	m.Standby = !p.ready && !d.hasLapsed(p)
 
-	if err := w.save(ctx); err != nil {
-		return err
-	}
-	for _, d := range w.drains {
-		for _, id := range d.allowed {
-			d.turns <- id
-		}
-		d.allowed = nil
-	}
-	return nil
+	e := d.entryOf(p.workload)
+	e.Moves = append(e.Moves, m)
+
+	return m
 }
 
-// A queue gives out the turns of one observation, to the drains in the order in which they began.
-type queue struct {
-	*Watch
-	// holders has, by workload, the nodes that have an eviction of it under way, or that are next in line for one.
-	holders map[Ref]map[string]bool
-	// begun has the nodes with an eviction under way.
-	begun map[string]bool
-}
-
-func (q queue) hold(workload Ref, node string) {
-	if q.holders[workload] == nil {
-		q.holders[workload] = map[string]bool{}
-	}
-	q.holders[workload][node] = true
-}
-
-func (q queue) isHeldByAnother(workload Ref, node string) bool {
-	holders := q.holders[workload]
-	return len(holders) > 1 || len(holders) == 1 && !holders[node]
-}
-
-// advance allows the evictions of a drain whose turn has come.
-func (q queue) advance(ctx context.Context, d *nodeDrain) {
-	if q.mustWaitAsAWhole(d) {
-		return
-	}
-
-	var waiting, ownerless []podID
-	for _, id := range d.waiting {
-		p := q.seen.pods[id]
-		switch {
-		case p == nil && q.seen.began.Before(d.listed): // it is newer than the observation
-			waiting = append(waiting, id)
-		case p != nil && !p.hasOwner():
-			ownerless = append(ownerless, id)
-		case p == nil || q.tryAllow(ctx, d, p):
-			d.allowed = append(d.allowed, id)
-		default:
-			waiting = append(waiting, id)
-		}
-	}
-
-	// Nothing brings back a pod without an owner, so it stays for as long as the node may be opened again.
-	if len(waiting) > 0 || q.keepsNode(d.node) {
-		d.waiting = append(waiting, ownerless...)
-		return
-	}
-	for _, id := range ownerless {
-		q.giveUp(q.seen.pods[id].workload, withoutController)
-	}
-	d.waiting, d.allowed = nil, append(d.allowed, ownerless...)
-}
-
-// mustWaitAsAWhole reports whether a node that is replaced only after its termination has to wait before its first eviction. Its pods
-// may have nowhere to go until then, so two such nodes that each held a turn that the other needs would wait forever.
-func (q queue) mustWaitAsAWhole(d *nodeDrain) bool {
-	if !q.seen.nodes[d.node].replacedLater || q.begun[d.node] {
+// needsMove reports whether a drain would take away a pod that works, and that can be waited for.
+func (d *decider) needsMove(p *observedPod) bool {
+	isStatic := p.unwatched || p.owner.Kind == "DaemonSet"
+	if !p.live || isStatic || d.isBeyondHelp(p) || !p.hasOwner() && !p.runsOnce {
 		return false
 	}
-	for _, id := range d.waiting {
-		p := q.seen.pods[id]
-		if p != nil && q.needsTurn(p) && q.isHeldByAnother(p.workload, d.node) {
-			return true
+
+	e := cmp.Or(d.entries[p.workload], &entry{})
+	isSuccessor := !e.Known.has(p)
+	isStandby := e.HasStandbys && d.standsBy(p)
+
+	return !isSuccessor && (p.up || d.hasLapsed(p) || isStandby)
+}
+
+// A turn has what the waiting moves of one workload share during one decision.
+type turn struct {
+	*decider
+	*entry
+	progress
+	// surging counts its pods that are released, or about to be.
+	surging int
+	// away are its moves whose pods are evicted, or about to be.
+	away []*move
+	// isTroubled is true if one of its successors fails.
+	isTroubled bool
+	// isBeingTried is true while one of its pods has a trial, and tried has the owners of interchangeable pods that have passed one.
+	isBeingTried bool
+	tried        map[health.Ref]bool
+	// holders has the nodes that are next in line for an eviction, or have one under way.
+	holders map[string]bool
+	// isRollingOut is true while a Deployment is starting the pods of another template.
+	isRollingOut bool
+	// level is the workload's [entry.Level] if a pod goes out now.
+	level int
+}
+
+func (d *decider) newTurn(e *entry) *turn {
+	t := &turn{decider: d, entry: e, progress: d.progressOf(e), tried: map[health.Ref]bool{}, holders: map[string]bool{}, level: d.tally(e).working}
+
+	successors := map[podID]bool{}
+	for _, m := range e.Moves {
+		p := d.inPlace(m.Pod)
+		isReleased := p != nil && p.isReleased()
+		if isReleased || m.State == released {
+			t.surging++
 		}
+		if m.State == allowed || m.State.isMissing() && m.State != rebounded {
+			t.away, t.holders[m.Node] = append(t.away, m), true
+		}
+		if !m.Standby && (m.State.isMissing() || isReleased && m.State != replaced) {
+			t.level++
+		}
+
+		t.isTroubled = t.isTroubled || m.Troubled && m.State.needsSuccessor() && m.State != nodeless
+		t.isBeingTried = t.isBeingTried || m.State == trying
+		t.tried[m.Owner] = t.tried[m.Owner] || m.Tried && m.Owner.Is("ReplicaSet")
+		successors[m.Successor] = true
 	}
-	return false
+
+	hasSeveralOwners := len(d.tally(e).live) > 1
+	for _, p := range d.byWorkload[e.Workload] {
+		t.isRollingOut = t.isRollingOut || hasSeveralOwners && d.isStarting(p) && !successors[p.podID]
+	}
+
+	return t
 }
 
-// needsTurn reports whether a pod would be the canary of its owner.
-func (q queue) needsTurn(p *observedPod) bool {
-	return p.hasOwner() && p.ready && !q.seen.proven[p.owner] && !q.abandoned[p.owner] && !q.Ignores(p.Namespace, p.Name)
+// needsAnothersTurn reports whether a pod would be the canary of its owner, and another node has that turn.
+//
+// The pods of a node that is replaced only after its termination may have nowhere to go until then. Two such nodes that each held a turn
+// that the other needs would wait forever, so the second begins only when it can finish.
+func (q queued) needsAnothersTurn() bool {
+	isHeldByAnother := len(q.holders) > 1 || len(q.holders) == 1 && !q.holders[q.move.Node]
+	return isHeldByAnother && !q.move.State.needsSuccessor() && !q.proven[q.move.Owner]
 }
 
-// tryAllow reports whether a pod that has an owner may be evicted now, and if so records that.
-func (q queue) tryAllow(ctx context.Context, d *nodeDrain, p *observedPod) bool {
-	a := q.accounts[p.owner]
+// advance takes the next step of a move.
+func (q queued) advance(nodeWaits bool) {
+	m, p := q.move, q.pod
+	if m.State == reclaimed && !p.isReleased() {
+		m.Successor = podID{}
+		m.enter(waiting, q.now)
+	}
+
 	switch {
-	case !p.ready, p.rebounded, q.abandoned[p.owner], a != nil && a.hasAllowed(p.podID):
-		return true
-	case q.Ignores(p.Namespace, p.Name):
-		q.giveUp(p.workload, ignoredByOperator)
-		return true
-	case !p.up: // it will soon be known whether it works
-		return false
-	case a != nil && a.absence.Stuck && a.absence.Needs == roll.NeedsTime:
-		return false
+	case m.State == reclaimed:
+		q.hold(q.entry, m, hindrance{reason: "pod " + p.Name + " goes back into its ReplicaSet"})
+	case m.State == trying, m.State == finishing, m.State == waiting && !nodeWaits:
+		q.prepare(m, p)
+	case m.State == waiting:
+		q.wait(m, "another node's pods go first")
+		return
 	}
 
-	if q.needsTurn(p) && !q.isNextInLine(d, p) {
-		if !q.isHeldByAnother(p.workload, d.node) {
-			q.hold(p.workload, d.node)
+	if m.State == allowed || m.State == replaced {
+		q.evictable[m.Pod] = q.asked[m.Pod]
+		q.wait(m, "pod "+p.Name+" is being evicted")
+	}
+	if q.draining[m.Node] {
+		q.holders[m.Node] = true
+	}
+}
+
+// wait reports on a move that waits for other moves, or for its drain. Those have the deadlines.
+func (t *turn) wait(m *move, reason string) {
+	t.hold(t.entry, m, hindrance{reason: reason, paused: true})
+}
+
+// prepare finds out how a pod can move, and moves it if its turn has come.
+func (t *turn) prepare(m *move, p *observedPod) {
+	if p.runsOnce && t.awaitsWork(m, p) {
+		return
+	}
+
+	// Neither wait may hold up a drain for good, so each ends well before the deadline.
+	isPatient := m.State == waiting && t.now.Sub(m.Entered) < t.Timeout/2
+	if isPatient && t.hasLapsed(p) && len(t.returning) > 0 {
+		t.hold(t.entry, m, hindrance{reason: "pod " + p.Name + " has stopped being ready, and waits for the evicted pods", excused: true})
+		return
+	}
+	if isPatient && t.isRollingOut {
+		t.hold(t.entry, m, hindrance{reason: "a rollout is starting new pods", excused: true})
+		return
+	}
+
+	// The strategy is the Deployment's, and not its ReplicaSet's.
+	var owner nextpod.Owner
+	if t.Workload.Is("Deployment") || t.Workload.Is("StatefulSet") || t.Workload.IsCustom() && m.Owner == t.Workload {
+		f, known := t.ownerFact(t.Workload, settled)
+		if !known {
+			t.hold(t.entry, m, unanswered(f))
+			return
 		}
-		return false
+		owner = f.owner
 	}
 
-	a = q.accountOf(p.Pod)
-	a.allow(p, q.seen)
-	if !p.owner.isBuiltIn() && a.Generation == 0 {
-		state, _ := q.owners.read(ctx, p.owner) // without it, a change of the spec does not count as scaling down
-		a.Generation = state.generation
+	surges, f, known := t.maySurge(m, p, owner)
+	if !known {
+		t.hold(t.entry, m, unanswered(f))
+		return
 	}
-	q.hold(p.workload, d.node)
-	q.unsaved = true
-	return true
+
+	// The successor of a pod that tolerates the cordon may start on the drained node, which would prove nothing.
+	needsTrial := !surges || p.toleratesCordon
+	switch {
+	case needsTrial && !t.try(m, p):
+		return
+	case surges:
+		t.surge(m, p, owner)
+	default:
+		t.evict(m, p, owner)
+	}
+}
+
+// evict allows the eviction of a pod that has been tried, if its turn has come.
+func (t *turn) evict(m *move, p *observedPod, owner nextpod.Owner) {
+	if !t.asked[p.podID] {
+		t.wait(m, "its node has yet to be cordoned")
+		return
+	}
+	if t.isTroubled || t.countAway(m) >= t.limit(m, owner) {
+		t.wait(m, "pod "+p.Name+" waits for its turn")
+		return
+	}
+
+	if lower := t.unreadyBelow(p, owner); lower != nil {
+		t.hold(t.entry, m, t.behind(p, lower))
+		return
+	}
+
+	// The trial may have been a while ago.
+	if h, isAdmitted := t.admit(t.entry, m.Owner, p.Name); !isAdmitted {
+		t.hold(t.entry, m, h)
+		return
+	}
+
+	if !t.ledger.FailedAt.IsZero() {
+		t.wait(m, "the run is about to stop")
+		return
+	}
+
+	if m.Owner.IsCustom() {
+		m.Generation = owner.Generation
+	}
+	t.away = append(t.away, m)
+	t.sendOut(m, p, allowed)
+}
+
+// sendOut makes a move expect a successor.
+func (t *turn) sendOut(m *move, p *observedPod, s state) {
+	if t.Known == nil {
+		t.Known = newPodSet(t.byWorkload[t.Workload], func(*observedPod) bool { return true })
+	}
+
+	t.Level, m.Steady = t.level, t.isSteady(p)
+	m.enter(s, t.now)
+}
+
+// limit returns how many pods of a workload may be away at once. Its budget may allow fewer.
+func (t *turn) limit(m *move, owner nextpod.Owner) int {
+	rolls := owner.Strategy != nextpod.Strategy{}
+	switch {
+	case !t.proven[m.Owner], owner.InOrder:
+		return 1
+	case rolls:
+		return max(owner.Strategy.MaxUnavailable, 1)
+	}
+
+	return math.MaxInt
 }
 
 // nodelessGrace is how long a canary must have been without a node before another pod follows it. An autoscaler reacts within that time.
 const nodelessGrace = 30 * time.Second
 
-// isNextInLine reports whether a pod may be evicted although its owner has no pod on a new node.
-func (q queue) isNextInLine(d *nodeDrain, p *observedPod) bool {
-	if len(q.holders[p.workload]) == 0 {
-		return true
-	}
-	if q.isHeldByAnother(p.workload, d.node) || !q.seen.nodes[d.node].replacedLater || q.seen.booting {
-		return false
+// countAway returns how many evicted pods count against the limit for next. One that gets a node only after a termination does not, since
+// that termination may be waiting for next.
+func (t *turn) countAway(next *move) (n int) {
+	for _, m := range t.away {
+		mayBeFollowed := t.proven[m.Owner] || m.Node == next.Node && !t.booting && t.now.Sub(m.Entered) >= nodelessGrace
+		awaitsTermination := t.awaitsTermination(m, t.progress) || m.State == nodeless && t.nodes[next.Node].isReplacedLater()
+		if !mayBeFollowed || !awaitsTermination {
+			n++
+		}
 	}
 
-	// The canary gets a node only when this one has been terminated.
-	for _, a := range q.accounts {
-		if a.Workload != p.workload || len(a.Evictions) == 0 {
-			continue
-		}
-		allEvicted := len(a.missing(q.seen)) == len(a.Evictions)
-		if !allEvicted || a.absence.Needs != roll.NeedsNode || q.seen.began.Sub(a.nodelessSince) < nodelessGrace {
-			return false
-		}
-	}
-	return true
+	return n
 }
 
-// keepsNode reports whether a node has to stay for a pod that it had, or still has.
-func (w *Watch) keepsNode(node string) bool {
-	for _, a := range w.accounts {
-		for _, e := range a.Evictions {
-			if e.Node == node && (w.seen.isInPlace(e.Pod) || a.absence.Keeps(w.seen.nodes[node].replacedLater)) {
-				return true
-			}
+// unreadyBelow returns a pod that would keep a StatefulSet from creating p again; nil if there is none. A successor is no such pod,
+// since the turns take care of it.
+func (t *turn) unreadyBelow(p *observedPod, owner nextpod.Owner) *observedPod {
+	if !owner.InOrder {
+		return nil
+	}
+
+	for _, other := range t.byWorkload[t.Workload] {
+		isMoving := slices.ContainsFunc(t.away, func(m *move) bool { return m.Pod.Name == other.Name })
+		if !other.ready && !isMoving && nextpod.Ordinal(other.Name) < nextpod.Ordinal(p.Name) {
+			return other
 		}
 	}
-	return false
+
+	return nil
 }
 
-// noteHoldUp notes the time if a pod on a drained node waits for its turn, or for its budget, because an evicted pod is starting.
-func (w *Watch) noteHoldUp(d *nodeDrain) {
-	for _, a := range w.accounts {
-		if a.absence.Subject == "" || a.absence.Needs != roll.NeedsTime {
-			continue
+// behind returns the hindrance of a StatefulSet's pod that would not be created again while a lower one is not ready.
+func (t *turn) behind(p, lower *observedPod) hindrance {
+	h := hindrance{
+		reason: "the StatefulSet would not create pod " + p.Name + " again while pod " + lower.Name + " is not ready",
+		advice: "Make pod " + lower.Name + " ready.", excused: t.othersAreReturning(t.entry),
+	}
+	if lower.trouble.kind != noTrouble || t.standsBy(lower) && lower.hasRunFor(t.Timeout, t.now) {
+		h.trouble = trouble{kind: refused, patience: unlikely}
+	}
+
+	return h
+}
+
+// evictPodsWithoutMoves lets the drains evict the pods that nothing can be done for.
+func (d *decider) evictPodsWithoutMoves() {
+	moving, kept := map[podID]bool{}, map[string]bool{}
+	for _, e := range d.ledger.Entries {
+		for _, m := range e.Moves {
+			moving[m.Pod] = true
+			kept[m.Node] = kept[m.Node] || !m.State.isMissing() || m.State == terminating && d.nodes[m.Node].healthy
 		}
-		for _, p := range w.seen.byOwner[a.Owner] {
-			if p.node == d.node && p.isLive() {
-				d.heldUp = w.seen.began
-				return
-			}
+	}
+	for _, a := range d.absences {
+		for _, name := range a.Keeps {
+			kept[name] = true
 		}
 	}
 
-	onlyOwnerless := len(d.waiting) > 0 && !slices.ContainsFunc(d.waiting, func(id podID) bool {
-		p := w.seen.pods[id]
-		return p == nil || p.hasOwner()
-	})
-	for _, a := range w.accounts {
-		if onlyOwnerless && a.absence.Needs == roll.NeedsTime && slices.Contains(a.absence.Nodes, d.node) {
-			d.heldUp = w.seen.began
+	for _, drain := range d.drains {
+		var ownerless []*observedPod
+		for _, id := range drain.pods {
+			p := d.pods[id]
+			switch {
+			case moving[id]:
+				continue
+			case p == nil: // it is gone, unless it is newer than the observation
+				d.evictable[id] = !d.now.Before(drain.listed)
+				kept[drain.node] = kept[drain.node] || !d.evictable[id]
+			case !p.live || p.unwatched:
+				d.evictable[id] = true
+			case d.Ignores(p.workload, p.Name):
+				d.evictable[id] = true
+				if p.ready || !p.hasOwner() {
+					d.giveUp(p.workload, ignoredByOperator)
+				}
+			case !p.hasOwner():
+				ownerless = append(ownerless, p)
+			case p.ready && !d.isBeyondHelp(p): // it will soon be known whether it works
+				kept[drain.node] = true
+			default:
+				d.evictable[id] = true
+			}
+		}
+
+		// Nothing brings back a pod without a controller, so it stays for as long as its node may be opened again.
+		for _, p := range ownerless {
+			if !kept[drain.node] && d.ledger.FailedAt.IsZero() {
+				d.evictable[p.podID] = true
+				d.giveUp(p.workload, withoutController)
+			}
 		}
 	}
 }

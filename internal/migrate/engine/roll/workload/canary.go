@@ -1,0 +1,61 @@
+package workload
+
+import "time"
+
+// A canary is a workload's first pod that was up on a new node. An application may need a while to crash, such as one that does not know
+// its memory limit on a node with cgroup v2. So the canary is watched for some more time.
+type canary struct {
+	Pod podID `json:"pod"`
+	// Replaces is its predecessor, which ran on Node.
+	Replaces podID     `json:"replaces"`
+	Node     string    `json:"node"`
+	Until    time.Time `json:"until"`
+}
+
+const (
+	probation = 15 * time.Minute
+	// A pod is steady if it has been ready for steadyFor, and no container has ended within steadySince.
+	steadyFor, steadySince = 2 * time.Minute, time.Hour
+)
+
+func (d *decider) isSteady(p *observedPod) bool {
+	return p.ready && d.now.Sub(p.readySince) >= steadyFor && d.now.Sub(p.lastExit) >= steadySince
+}
+
+// noteArrival puts the successor of a finished move on probation, if it is the first on a new node. Only a pod that did not crash before
+// can show that the new node makes it crash.
+func (f *follower) noteArrival(m *move) {
+	s := f.pods[m.Successor]
+	if f.HadCanary || s == nil || !s.up || !f.nodes[s.node].new || !m.Steady || m.RunsOnce {
+		return
+	}
+
+	f.Canary = &canary{Pod: s.podID, Replaces: m.Pod, Node: m.Node, Until: f.now.Add(probation)}
+	f.HadCanary = true
+}
+
+// reviewCanary counts the canary's predecessor as missing again if the canary has begun to crash.
+func (d *decider) reviewCanary(e *entry) {
+	if e.Canary == nil {
+		return
+	}
+	for _, m := range e.Moves {
+		if m.Pod == e.Canary.Replaces {
+			return
+		}
+	}
+
+	p := d.inPlace(e.Canary.Pod)
+	if p == nil || d.now.After(e.Canary.Until) {
+		e.Canary = nil
+		return
+	}
+	if p.up || p.restarts == 0 {
+		return
+	}
+
+	known := e.Known
+	e.Known = newPodSet(d.byWorkload[e.Workload], func(other *observedPod) bool { return other != p && known.has(other) })
+	e.Level = max(e.Level, d.tally(e).up+1)
+	e.Moves = append(e.Moves, &move{Pod: e.Canary.Replaces, Owner: p.owner, Node: e.Canary.Node, State: starting, Entered: d.now})
+}

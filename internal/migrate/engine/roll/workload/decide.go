@@ -1,0 +1,273 @@
+package workload
+
+import (
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
+)
+
+// Rules are what the decisions depend on, apart from the cluster.
+type Rules struct {
+	// Ignores reports whether the operator has said to go on without a pod of a workload. Required.
+	Ignores func(workload health.Ref, pod string) bool
+	// ControlPlane is true if the roll replaces the control plane, and Rollback if it belongs to a rollback.
+	ControlPlane, Rollback bool
+	// MinReady is how long a successor must be ready. With 0, one that crashes soon after its start may pass.
+	MinReady time.Duration
+	// Timeout is how long a successor may take, beyond what its probes allow for, unless the cluster gives a lasting reason. A Job gets as
+	// long to finish. Required.
+	Timeout time.Duration
+	// JoinTimeout is how long after its launch an instance may still become a node. Required.
+	JoinTimeout time.Duration
+}
+
+// A decision is what follows from one observation.
+type decision struct {
+	// reads are the facts that are lacking. If there are any, the rest is only what can be decided without them.
+	reads map[read]bool
+
+	ledger *ledger
+	// evictable has the pods that their drains may evict.
+	evictable map[podID]bool
+	// heldUp has the nodes whose drain waits for something that has a deadline of its own.
+	heldUp   map[string]bool
+	absences []roll.Absence
+
+	releases     []release
+	reclamations []reclamation
+	newTrials    []*corev1.Pod
+	oldTrials    []podID
+
+	givenUp []roll.Failure
+	// notes are for the operator, who sees each only once.
+	notes []string
+}
+
+// A release takes a pod out of its ReplicaSet, and makes its Deployment its owner.
+type release struct {
+	pod        *Pod
+	deployment metav1.OwnerReference
+}
+
+// A reclamation undoes a release. successor is deleted first, unless it is zero.
+type reclamation struct {
+	pod       *Pod
+	successor podID
+}
+
+// decider has one decision while it is being made.
+type decider struct {
+	Rules
+	*observation
+	decision
+
+	entries map[health.Ref]*entry
+	// asked has the pods that the drains want to evict, and draining the nodes of those drains.
+	asked    map[podID]bool
+	draining map[string]bool
+	// returning has the workloads whose evicted pods are on their way back.
+	returning map[health.Ref]bool
+	// reports has what each workload waits for.
+	reports map[health.Ref][]report
+	// tallies caches [decider.tally], and runningTrials counts the trials that may be pulling images.
+	tallies       map[*entry]*tally
+	runningTrials int
+	// trialNodes caches [decider.newNodesForTrials].
+	trialNodes []string
+}
+
+// decide returns what to do about an observation. It is a pure function, and leaves l as it is.
+func decide(rules Rules, l *ledger, o *observation) decision {
+	d := newDecider(rules, l, o)
+
+	for _, workload := range o.workloads {
+		d.noteWorkload(workload)
+	}
+	for _, e := range d.ledger.Entries {
+		d.follow(e)
+	}
+
+	// A successor may fail only because another workload is missing, so all are followed before any is judged.
+	d.findReturning()
+	for _, e := range d.ledger.Entries {
+		d.judgeMoves(e)
+	}
+	d.judgeDaemonSets()
+
+	if !o.stopping {
+		d.takeTurns()
+		d.tryCronJobs()
+	}
+
+	d.listAbsences()
+	d.evictPodsWithoutMoves()
+	d.listLeftovers()
+	d.ledger.Entries = slices.DeleteFunc(d.ledger.Entries, func(e *entry) bool { return e.Ready == 0 && len(e.Moves) == 0 })
+
+	return d.decision
+}
+
+func newDecider(rules Rules, l *ledger, o *observation) *decider {
+	d := &decider{
+		Rules: rules, observation: o,
+		decision: decision{ledger: l.clone(), reads: map[read]bool{}, evictable: map[podID]bool{}, heldUp: map[string]bool{}},
+		entries:  map[health.Ref]*entry{}, asked: map[podID]bool{}, draining: map[string]bool{},
+		returning: map[health.Ref]bool{}, reports: map[health.Ref][]report{}, tallies: map[*entry]*tally{},
+	}
+
+	for _, e := range d.ledger.Entries {
+		d.entries[e.Workload] = e
+	}
+	for _, drain := range o.drains {
+		d.draining[drain.node] = true
+		for _, id := range drain.pods {
+			d.asked[id] = true
+		}
+	}
+
+	return d
+}
+
+// entryOf returns the entry of a workload, and opens one if there is none.
+func (d *decider) entryOf(workload health.Ref) *entry {
+	if d.entries[workload] == nil {
+		d.entries[workload] = &entry{Workload: workload}
+		d.ledger.Entries = append(d.ledger.Entries, d.entries[workload])
+	}
+
+	return d.entries[workload]
+}
+
+// noteWorkload remembers how a workload is while Muster leaves it alone.
+func (d *decider) noteWorkload(workload health.Ref) {
+	up, placed, unready, unplaced := 0, 0, 0, 0
+	ownersOfReady := map[health.Ref]bool{}
+	for _, p := range d.byWorkload[workload] {
+		switch {
+		case !p.live || p.runsOnce || !p.hasOwner():
+			continue
+		case p.up:
+			up++
+			ownersOfReady[p.owner] = true
+		case p.trouble.kind == unschedulable:
+			unplaced++
+		default:
+			unready++
+		}
+
+		if p.up || d.isStarting(p) {
+			placed++
+		}
+	}
+	if up == 0 {
+		return
+	}
+
+	e := d.entryOf(workload)
+	if e.Ready == 0 {
+		e.Ready = up
+	}
+	if e.hasMove(state.needsSuccessor) {
+		return
+	}
+
+	if unplaced > 0 {
+		e.Capacity = placed
+	}
+	e.HasStandbys = e.HasStandbys && unready > 0
+	for _, p := range d.byWorkload[workload] {
+		if ownersOfReady[p.owner] && d.standsBy(p) {
+			e.HasStandbys = true
+		}
+	}
+}
+
+// ordinaryStart is how long a pod may run without being ready, beyond what its probes allow for, and still count as starting.
+const ordinaryStart = 2 * time.Minute
+
+// standsBy reports whether a pod has been running without being ready for longer than a start takes.
+func (d *decider) standsBy(p *observedPod) bool {
+	return !p.ready && !d.hasLapsed(p) && p.hasRunFor(ordinaryStart+p.startup, d.now)
+}
+
+// isStarting reports whether a pod is not up yet, and nothing speaks against it.
+func (d *decider) isStarting(p *observedPod) bool {
+	isYoung := d.now.Sub(p.created) < doubtful+p.startup
+	return p.live && !p.up && p.trouble.kind == noTrouble && isYoung
+}
+
+// hasLapsed reports whether a pod has been ready during this run, and is not now. It still counts as working, since the cause may be that
+// Muster has evicted its database. A pod that has always crashed is Ready between its crashes, and does not count.
+func (d *decider) hasLapsed(p *observedPod) bool {
+	if !p.live || p.ready || !p.wasReady || p.readyChanged.Before(d.ledger.Began) {
+		return false
+	}
+
+	e := d.entries[p.workload]
+	return p.restarts == 0 || e != nil && e.Ready > 0
+}
+
+// The reasons for which a run goes on without a workload.
+const (
+	ignoredByOperator = "--ignore-pod matches its pods"
+	withoutController = "it has no controller, so nothing creates it again"
+)
+
+func (d *decider) giveUp(workload health.Ref, why string) {
+	d.givenUp = append(d.givenUp, roll.Failure{Subject: workload.String(), Reason: why})
+}
+
+func (d *decider) note(line string) { d.notes = append(d.notes, line) }
+
+// listLeftovers records the temporary changes that exist or are about to be made, and undoes those that no move needs.
+func (d *decider) listLeftovers() {
+	left := runstate.Leftovers{NodesClosed: d.ledger.NodesClosed}
+	moves, trials := map[podID]*move{}, map[string]bool{}
+	for _, e := range d.ledger.Entries {
+		for _, m := range e.Moves {
+			moves[m.Pod] = m
+			if m.Trial != nil {
+				trials[m.Trial.Pod.key()] = true
+			}
+		}
+	}
+	for _, c := range d.ledger.CronJobs {
+		if c.Trial != nil {
+			trials[c.Trial.Pod.key()] = true
+		}
+	}
+
+	for _, r := range d.releases {
+		left.Released = append(left.Released, r.pod.key())
+	}
+	for _, workload := range d.workloads {
+		for _, p := range d.byWorkload[workload] {
+			if p.isReleased() && !p.terminating {
+				left.Released = append(left.Released, p.key())
+				d.reclaimUnlessMoving(p, moves[p.podID])
+			}
+		}
+	}
+
+	for _, p := range d.newTrials {
+		left.Trials = append(left.Trials, idOf(p).key())
+	}
+	for key, p := range d.trials {
+		if !p.terminating {
+			left.Trials = append(left.Trials, key)
+		}
+		if !p.terminating && !trials[key] {
+			d.oldTrials = append(d.oldTrials, p.podID)
+		}
+	}
+
+	slices.Sort(left.Released)
+	slices.Sort(left.Trials)
+	d.ledger.Leftovers = left
+}

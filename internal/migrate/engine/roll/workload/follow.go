@@ -1,0 +1,375 @@
+package workload
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
+	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
+)
+
+// This file brings the moves up to date with an observation: which old pods are gone, which pods succeed them, and which moves are done.
+
+func (d *decider) follow(e *entry) {
+	d.reviewCanary(e)
+	e.Moves = slices.DeleteFunc(e.Moves, func(m *move) bool { return !d.followOldPod(e, m) })
+	if !e.hasMove(state.needsSuccessor) {
+		e.Known, e.Rebounds, e.Level = nil, nil, 0
+		return
+	}
+
+	pods := d.byWorkload[e.Workload]
+	if e.Known == nil { // the first format of the ledger does not say
+		e.Known = newPodSet(pods, func(p *observedPod) bool { return p.up })
+	}
+	d.noteRebounds(e)
+
+	f := follower{decider: d, entry: e, done: map[*move]bool{}}
+	f.assignSuccessors()
+	f.updateStates()
+	f.writeOff()
+	f.closeMoves()
+}
+
+// followOldPod updates a move by what has become of its pod, and reports whether the move goes on.
+func (d *decider) followOldPod(e *entry, m *move) bool {
+	if d.Ignores(e.Workload, m.Pod.Name) {
+		d.giveUp(e.Workload, ignoredByOperator)
+		return false
+	}
+	m.Entered = cmp.Or(m.Entered, d.now)
+
+	p := d.inPlace(m.Pod)
+	switch {
+	case p == nil && !m.State.needsSuccessor():
+		return false // it has finished, or somebody else has deleted it
+	case p == nil:
+		if !m.State.isMissing() {
+			m.enter(terminating, d.now)
+		}
+		return true
+	case m.State == allowed && d.stopping && !p.isReleased():
+		return true // its eviction may still be on its way
+	}
+
+	n := d.nodes[m.Node]
+	isLeaving := !d.stopping && n.old && (n.detached || n.draining || d.draining[m.Node])
+	if !isLeaving || d.isBeyondHelp(p) {
+		m.Trial = nil
+		m.enter(reclaimed, d.now)
+		return p.isReleased()
+	}
+
+	// What an earlier process has allowed is decided again.
+	if m.State == allowed && !d.draining[m.Node] && !p.isReleased() {
+		m.Tried = false
+		m.enter(waiting, d.now)
+	}
+
+	return true
+}
+
+// isBeyondHelp reports whether a pod's node is broken, so that keeping the pod there would gain nothing. A rollback never waits with the
+// repair of the control plane.
+func (d *decider) isBeyondHelp(p *observedPod) bool {
+	n := d.nodes[p.node]
+	return !n.healthy && (!p.ready || d.Rollback && n.pool == controlPlane)
+}
+
+// noteRebounds finds the successors that serve on a drained node. A pod that tolerates a cordon may be scheduled there, which the scheduler
+// even prefers for being empty. That proves nothing about new nodes, and another eviction would only repeat it.
+func (d *decider) noteRebounds(e *entry) {
+	var rebounds []types.UID
+	for _, p := range d.byWorkload[e.Workload] {
+		if !p.toleratesCordon || !p.live || e.Known.has(p) || d.asked[p.podID] {
+			continue
+		}
+
+		// Its status stays ready for a while after its node has gone.
+		n, nodeExists := d.nodes[p.node]
+		isReopened := nodeExists && !n.draining
+		if p.up && n.old && n.draining || e.isRebound(p) && !isReopened {
+			rebounds = append(rebounds, p.UID)
+		}
+	}
+
+	e.Rebounds = rebounds
+}
+
+func (e *entry) isRebound(p *observedPod) bool { return slices.Contains(e.Rebounds, p.UID) }
+
+// countsAsUp reports whether a pod is up, and will stay after the moves.
+func (e *entry) countsAsUp(p *observedPod) bool { return p.up && !p.isReleased() && !e.isRebound(p) }
+
+// A follower follows the moves of one workload that expect successors.
+type follower struct {
+	*decider
+	*entry
+	// moves are those whose owner lacks a pod, the missing ones first.
+	moves []*move
+	// done has the moves that need nothing more.
+	done map[*move]bool
+}
+
+// assignSuccessors gives each move its successor. That is the pod with the same name, if there is one. Other pods are interchangeable, so
+// the most advanced one goes to the pod that has been missing longest.
+func (f *follower) assignSuccessors() {
+	var missing, running []*move
+	for _, m := range f.Moves {
+		p := f.inPlace(m.Pod)
+		switch {
+		case m.State.isMissing():
+			missing = append(missing, m)
+		case m.State.needsSuccessor() && p.isReleased():
+			running = append(running, m)
+		}
+	}
+	f.moves = append(missing, running...)
+
+	byName := map[string]*move{}
+	for _, m := range f.moves {
+		m.Successor, byName[m.Pod.Name] = podID{}, m
+	}
+
+	anonymous := map[health.Ref][]*observedPod{}
+	for _, p := range f.newcomers() {
+		if m := byName[p.Name]; m != nil {
+			m.Successor = p.podID
+		} else if !p.owner.Is("StatefulSet") {
+			anonymous[p.owner] = append(anonymous[p.owner], p)
+		}
+	}
+
+	for _, m := range f.moves {
+		left := anonymous[m.Owner]
+		if m.Successor == (podID{}) && len(left) > 0 {
+			m.Successor, anonymous[m.Owner] = left[0].podID, left[1:]
+		}
+	}
+}
+
+// newcomers returns the pods that may be successors, the most advanced first.
+func (f *follower) newcomers() (pods []*observedPod) {
+	for _, p := range f.byWorkload[f.Workload] {
+		if p.live && !p.isReleased() && !f.Known.has(p) {
+			pods = append(pods, p)
+		}
+	}
+
+	backlog := func(p *observedPod) int {
+		switch {
+		case f.countsAsUp(p):
+			return 0
+		case p.ready:
+			return 1
+		case p.trouble.kind == noTrouble:
+			return 2
+		}
+		return 3
+	}
+	slices.SortFunc(pods, func(a, b *observedPod) int {
+		return cmp.Or(cmp.Compare(backlog(a), backlog(b)), a.created.Compare(b.created), strings.Compare(a.Name, b.Name))
+	})
+
+	return pods
+}
+
+// updateStates gives each move the state that its successor is in.
+func (f *follower) updateStates() {
+	// A StatefulSet creates no pod while an earlier one lacks a node, and that pod would lack one too.
+	lacksNodes := false
+	for _, m := range f.moves {
+		s := f.pods[m.Successor]
+		lacksNodes = lacksNodes || s != nil && s.trouble.kind == unschedulable && m.State.isMissing()
+	}
+
+	expected := map[health.Ref]int{}
+	for _, m := range f.moves {
+		s, old := f.pods[m.Successor], f.pods[m.Pod]
+		isTerminating := old != nil && old.terminating
+
+		var next state
+		switch {
+		case s == nil && isTerminating:
+			next = terminating
+		case s == nil && !f.isStillWanted(m, expected):
+			f.done[m] = true
+		case s == nil && lacksNodes:
+			next = nodeless
+		case s == nil:
+			next = uncreated
+		case f.isRebound(s) && f.nodes[s.node].healthy:
+			next = rebounded
+		case f.isRebound(s):
+			next = stranded
+		case f.hasArrived(m, s):
+			f.done[m] = true
+		case s.trouble.kind == unschedulable:
+			next = nodeless
+		default:
+			next = starting
+		}
+
+		if m.State.isMissing() && !f.done[m] {
+			m.enter(next, f.now)
+		}
+	}
+}
+
+// hasArrived reports whether a successor does what its predecessor did.
+func (f *follower) hasArrived(m *move, s *observedPod) bool {
+	if m.Standby && s.hasRunFor(s.minReady(f.Rules), f.now) {
+		return true
+	}
+
+	// A canary that has crashed has to outlast its last run.
+	const longest = 5 * time.Minute
+	if f.Canary != nil && f.Canary.Pod == s.podID && s.restarts > 0 {
+		return s.up && f.now.Sub(s.readySince) >= afterRestart+min(s.lastRun, longest)
+	}
+
+	return s.up
+}
+
+// creationGrace is how long an owner gets to create a pod, if Muster cannot tell whether it still wants one.
+const creationGrace = 30 * time.Second
+
+// isStillWanted reports whether a successor that does not exist is to be expected. A rollout or an autoscaler scales the owner down, and so
+// neither is mistaken for a loss. expected counts the successors that each owner has yet to create.
+func (f *follower) isStillWanted(m *move, expected map[health.Ref]int) bool {
+	answer, known := f.ownerFact(m.Owner, current)
+	owner := answer.owner
+	if !known {
+		return true
+	}
+
+	if !owner.HasReplicas {
+		// A custom resource has been scaled down, as far as anyone can tell, if its spec has changed.
+		hasChanged := m.Generation != 0 && owner.Generation != m.Generation
+		isInDoubt := answer.isDenied() || hasChanged || m.RunsOnce
+		hasWaited := m.State == uncreated && !m.Since.IsZero() && min(f.now.Sub(m.Since), f.now.Sub(m.Entered)) >= creationGrace
+
+		return !isInDoubt || !hasWaited
+	}
+
+	if owner.Job.Failure != "" {
+		f.giveUp(f.Workload, "Muster has evicted its pod, and "+quote("", owner.Job.Failure))
+	}
+
+	t := f.tally(f.entry)
+	expected[m.Owner]++
+	isBelowReplicas := m.Owner.Is("StatefulSet") && nextpod.Ordinal(m.Pod.Name) < owner.Wanted
+	if isBelowReplicas || t.live[m.Owner]+expected[m.Owner] <= owner.Wanted {
+		return true
+	}
+
+	// A rollout scales the old owner down first where pods are not ready, and so takes a successor away before the workload has another.
+	// It may fail by itself, and never stops a run. So the wait for one ends well before the deadline.
+	return t.starting > 0 && t.up < f.Level && f.now.Sub(m.Entered) < f.Timeout/2
+}
+
+// writeOff marks the moves as done whose successor is not up, but is not needed either, since another pod does its work. That is so for a
+// standby that takes over, and for a pod that had no node before and has taken the new one.
+func (f *follower) writeOff() {
+	open := 0
+	for _, m := range f.moves {
+		if !f.done[m] && !m.Standby {
+			open++
+		}
+	}
+
+	up := f.tally(f.entry).up
+	for _, m := range f.moves {
+		s := f.pods[m.Successor]
+		if s == nil || f.done[m] || m.Standby {
+			continue
+		}
+
+		standsBy := m.State == starting && !s.ready && s.restarts == 0 && s.hasRunFor(f.MinReady, f.now)
+		isSurplus := s.trouble.kind == unschedulable && f.Capacity > 0 && f.proven[m.Owner]
+		if standsBy && up+open > f.Level || isSurplus && up+open > f.Capacity {
+			f.done[m] = true
+			open--
+		}
+	}
+}
+
+// closeMoves lets the old pods go whose successors are there, and removes the moves that have nothing left to wait for.
+func (f *follower) closeMoves() {
+	inUse, used := map[podID]bool{}, map[podID]bool{}
+	for _, m := range f.moves {
+		switch {
+		case f.done[m] && m.State.isMissing():
+			used[m.Successor] = true
+			f.noteArrival(m)
+			continue
+		case f.done[m]:
+			m.enter(replaced, f.now)
+		case m.State == replaced:
+			m.enter(released, f.now)
+		}
+		inUse[m.Successor] = true
+	}
+	f.Moves = slices.DeleteFunc(f.Moves, func(m *move) bool { return f.done[m] && m.State.isMissing() })
+
+	// A pod that is up and succeeds nobody has been scaled up, and must not pass for the successor of a later move.
+	known := f.Known
+	f.Known = newPodSet(f.byWorkload[f.Workload], func(p *observedPod) bool {
+		return known.has(p) || used[p.podID] || !p.live || f.countsAsUp(p) && !inUse[p.podID]
+	})
+	if !f.hasMove(state.needsSuccessor) {
+		f.Known, f.Rebounds, f.Level = nil, nil, 0
+	}
+}
+
+// A tally counts the pods of a workload, once for each decision.
+type tally struct {
+	// up counts by [entry.countsAsUp], and ready is what the workload's clients have now.
+	up, ready int
+	// working counts the pods that are up or have lapsed, without the released ones.
+	working  int
+	starting int
+	// live is by owner, without the released pods.
+	live map[health.Ref]int
+}
+
+func (d *decider) tally(e *entry) *tally {
+	if t := d.tallies[e]; t != nil {
+		return t
+	}
+
+	t := &tally{live: map[health.Ref]int{}}
+	lapsed := 0
+	for _, p := range d.byWorkload[e.Workload] {
+		isStranded := e.isRebound(p) && !d.nodes[p.node].healthy
+		if p.ready && (p.up || p.restarts == 0) && !isStranded {
+			t.ready++
+		}
+		if !p.live || p.isReleased() {
+			continue
+		}
+
+		t.live[p.owner]++
+		switch {
+		case e.countsAsUp(p):
+			t.up++
+		case d.hasLapsed(p):
+			lapsed++
+		case d.isStarting(p):
+			t.starting++
+		}
+	}
+
+	// A leader that has become a standby has lapsed too, but another pod is up in its place.
+	t.working = t.up + lapsed
+	if e.Ready > 0 {
+		t.working = max(t.up, min(t.working, e.Ready))
+	}
+
+	d.tallies[e] = t
+	return t
+}

@@ -1,0 +1,387 @@
+package workload
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
+)
+
+// This file says what a move waits for, and whether that has lasted too long.
+
+// A clock times one wait. Its times are zero while they do not run.
+type clock struct {
+	// Since is when the wait began to count, and TroubleSince when its present trouble did.
+	Since        time.Time `json:"since,omitzero"`
+	TroubleSince time.Time `json:"troubleSince,omitzero"`
+	// Troubled is true while the cluster gives a reason against the pod, even an excused one.
+	Troubled bool `json:"troubled,omitempty"`
+	// RestartsExcused are the restarts up to the last time when the pod may have lacked another workload.
+	RestartsExcused int `json:"restartsExcused,omitempty"`
+}
+
+// A hindrance is what one observation shows of a wait.
+type hindrance struct {
+	// reason is a sentence without its period, such as "pod db-0 on node i-0b51 is starting".
+	reason  string
+	trouble trouble
+	// pod is the one that is awaited; nil if none exists.
+	pod *observedPod
+	// paused means that the cause is the roll's own doing, and has a deadline of its own. excused means the same of the trouble.
+	paused, excused bool
+	// advice replaces the usual one for the trouble, and command has the arguments with which kubectl follows it.
+	advice  string
+	command []string
+}
+
+// A report is a judged hindrance.
+type report struct {
+	hindrance
+	// move is nil for a DaemonSet and a CronJob.
+	move *move
+	// keeps are the old nodes that must not be terminated.
+	keeps []string
+	// until is when the wait becomes lasting at the latest; zero while its time does not count.
+	until time.Time
+	// stuck is true if the cluster gives a reason against the pod. lasting means that waiting is of no more use, and overdue that only time
+	// has made it so.
+	stuck, lasting, overdue bool
+}
+
+const (
+	// maxNodeWait bounds the wait of a pod for a node, however many nodes are on their way.
+	maxNodeWait = time.Hour
+	// A crash loop is lasting after this many restarts, which take the kubelet about two minutes.
+	lastingRestarts = 4
+)
+
+// judge runs a clock, and compares it with the patience that a hindrance deserves.
+func (d *decider) judge(c *clock, h hindrance) report {
+	t := h.trouble
+	h.excused = h.excused && !d.stopping
+	c.Troubled = t.kind != noTrouble
+
+	c.Since, c.TroubleSince = cmp.Or(c.Since, d.now), cmp.Or(c.TroubleSince, d.now)
+	if h.paused || h.excused {
+		c.Since = time.Time{}
+	}
+	if !c.Troubled || h.excused {
+		c.TroubleSince = time.Time{}
+	}
+
+	r := report{hindrance: h}
+	if !c.Since.IsZero() {
+		r.until = c.Since.Add(d.Timeout)
+		if h.pod != nil {
+			r.until = r.until.Add(h.pod.startup)
+		}
+		r.overdue = !d.now.Before(r.until)
+	}
+
+	switch {
+	case t.kind == crashing && h.excused:
+		c.RestartsExcused = h.pod.restarts
+	case t.kind == crashing: // a Job has a limit of its own, after which it is finished
+		r.lasting = !h.pod.runsOnce && h.pod.restarts >= max(lastingRestarts, c.RestartsExcused+crashingRestarts)
+	case t.patience > 0 && !c.TroubleSince.IsZero():
+		r.lasting = d.now.Sub(c.TroubleSince) >= t.patience
+	}
+
+	r.overdue = r.overdue && !r.lasting
+	r.lasting = r.lasting || r.overdue
+	r.stuck = c.Troubled || r.lasting
+
+	return r
+}
+
+// hold judges a move, and reports on it. Its node stays.
+func (d *decider) hold(e *entry, m *move, h hindrance) {
+	r := d.judge(&m.clock, h)
+	r.move, r.keeps = m, []string{m.Node}
+	d.reports[e.Workload] = append(d.reports[e.Workload], r)
+}
+
+// findReturning finds the workloads that miss evicted pods, and against whose return nothing speaks.
+func (d *decider) findReturning() {
+	for _, e := range d.ledger.Entries {
+		for _, m := range e.Moves {
+			s := d.pods[m.Successor]
+			isTroubled := m.Troubled || s != nil && s.trouble.kind != noTrouble
+
+			switch m.State {
+			case terminating, uncreated, starting, stranded:
+				if !isTroubled && !m.RunsOnce && !m.Standby {
+					d.returning[e.Workload] = true
+				}
+			case nodeless:
+				if d.booting && d.now.Sub(m.Entered) < d.JoinTimeout {
+					d.returning[e.Workload] = true
+				}
+			}
+		}
+	}
+}
+
+// othersAreReturning reports whether another workload, which this one may need, has yet to get its evicted pods back.
+func (d *decider) othersAreReturning(e *entry) bool {
+	return len(d.returning) > 1 || len(d.returning) == 1 && !d.returning[e.Workload]
+}
+
+// judgeMoves reports on the moves of a workload that expect a successor.
+func (d *decider) judgeMoves(e *entry) {
+	if !e.hasMove(state.needsSuccessor) {
+		return
+	}
+
+	progress := d.progressOf(e)
+	for _, m := range e.Moves {
+		switch {
+		case m.State == released:
+			d.judgeSurge(e, m)
+		case m.State.isMissing():
+			d.judgeMissing(e, m, progress)
+		}
+	}
+}
+
+// progress is what the moves of a workload wait for from each other.
+type progress struct {
+	// terminates is true while a drain waits for one of its pods to end. A successor may have to wait for that, because of its
+	// anti-affinity, its volume or its StatefulSet's order.
+	terminates bool
+	// starts is true while the successor of an evicted pod is not up, and firstNodeless is one that fits on no node.
+	starts        bool
+	firstNodeless *observedPod
+	// isAway is true if a missing pod is neither serving on a drained node, nor waiting for a node.
+	isAway bool
+	// firstRebound is the least name of a node on which a successor has rebounded.
+	firstRebound string
+}
+
+func (d *decider) progressOf(e *entry) (p progress) {
+	for _, pod := range d.byWorkload[e.Workload] {
+		p.terminates = p.terminates || pod.terminating && d.draining[pod.node]
+	}
+
+	for _, m := range e.Moves {
+		s := d.pods[m.Successor]
+		switch m.State {
+		case rebounded:
+			p.firstRebound = min(cmp.Or(p.firstRebound, s.node), s.node)
+		case nodeless:
+			p.firstNodeless = cmp.Or(p.firstNodeless, s)
+		case starting:
+			p.starts, p.isAway = true, true
+		case terminating, uncreated, stranded:
+			p.isAway = true
+		}
+	}
+
+	return p
+}
+
+// judgeMissing reports on an evicted pod, and says which node has to stay for it.
+func (d *decider) judgeMissing(e *entry, m *move, p progress) {
+	s, keeps := d.pods[m.Successor], []string{m.Node}
+
+	var h hindrance
+	switch m.State {
+	case terminating:
+		// On a node that is unreachable, the pod ends only with its Node.
+		h = hindrance{reason: "pod " + m.Pod.Name + " is still terminating", paused: d.draining[m.Node]}
+		keeps = nil
+
+	case uncreated:
+		h = d.whyUncreated(e, m)
+		h.paused = p.starts || p.terminates
+		h.excused = h.excused || p.terminates
+
+	case nodeless:
+		h = d.whyNodeless(e, m, p)
+		if d.awaitsTermination(m, p) {
+			keeps = nil
+		}
+
+	case starting:
+		h = d.whyNotUp(e, s, "pod "+s.Name)
+		h.excused = h.excused || p.terminates && h.trouble.patience == slowDetach
+
+	case rebounded:
+		// Each termination takes the rebounds on that node away, so such nodes go one at a time.
+		h = hindrance{reason: fmt.Sprintf("pod %s on node %s tolerates the cordon, and moves only when that node is gone", s.Name, s.node), paused: true}
+		keeps = nil
+		if p.isAway || p.firstRebound != s.node {
+			keeps = []string{s.node}
+		}
+
+	case stranded:
+		h = hindrance{reason: fmt.Sprintf("pod %s was on node %s, and Kubernetes has yet to replace it", s.Name, s.node)}
+		keeps = nil
+	}
+
+	if m.State == uncreated || m.State == starting {
+		h = d.unlessRejected(e, m, h)
+	}
+
+	r := d.judge(&m.clock, h)
+	r.move, r.keeps = m, keeps
+	if m.State == nodeless && d.now.Sub(m.Entered) >= maxNodeWait {
+		r.stuck, r.lasting = true, true
+	}
+	d.reports[e.Workload] = append(d.reports[e.Workload], r)
+}
+
+// unlessRejected returns h, unless that has no trouble, and a new node's kubelet has just rejected a successor. Its owner then creates
+// one after the other, and none lives long enough to show the reason.
+func (d *decider) unlessRejected(e *entry, m *move, h hindrance) hindrance {
+	isRunning := h.pod != nil && !h.pod.runningSince.IsZero()
+	if h.trouble.kind != noTrouble || isRunning || d.proven[m.Owner] {
+		return h
+	}
+
+	for _, p := range d.byWorkload[e.Workload] {
+		isRejected := !p.live && !p.terminating && p.trouble.kind == refused
+		if isRejected && d.nodes[p.node].new && d.now.Sub(p.firstSeen) < time.Minute {
+			return hindrance{reason: "its new pod on node " + p.node + " " + p.trouble.text, trouble: p.trouble, pod: p}
+		}
+	}
+
+	return h
+}
+
+// awaitsTermination reports whether a missing pod can get a node only after the termination of its old one.
+func (d *decider) awaitsTermination(m *move, p progress) bool {
+	return m.State == nodeless && (d.nodes[m.Node].isReplacedLater() || d.isCrowdedOut(m, p))
+}
+
+// isCrowdedOut reports whether a topology spread constraint keeps a successor from the nodes on which its owner's pods are known to work.
+// A cordoned node still counts as a place without pods, so the successor may have to wait until that Node is deleted.
+func (d *decider) isCrowdedOut(m *move, p progress) bool {
+	return p.firstNodeless.trouble.bySpread && d.proven[m.Owner]
+}
+
+func (d *decider) whyNodeless(e *entry, m *move, p progress) hindrance {
+	s := cmp.Or(d.pods[m.Successor], p.firstNodeless)
+	h := hindrance{reason: "pod " + s.Name + " " + s.trouble.text, trouble: s.trouble, pod: s, paused: true}
+	if d.isCrowdedOut(m, p) && !d.stopping {
+		h.trouble, h.paused = trouble{}, d.draining[m.Node]
+		return h
+	}
+
+	// A pod that had no node before may have taken the new one, and will make up for the missing pod.
+	isMadeUp := e.Capacity > 0 && d.tally(e).starting > 0
+	h.excused = d.booting || p.terminates || isMadeUp || d.isReplacingNodeFor(e, m)
+
+	return h
+}
+
+// isReplacingNodeFor reports whether a node is about to be terminated whose replacement may take a missing pod. The pods of two nodes
+// compete for the first replacement, so that need not be the pod's own node.
+func (d *decider) isReplacingNodeFor(e *entry, m *move) bool {
+	isBeingReplaced := func(name string) bool { return d.nodes[name].draining && d.nodes[name].isReplacedLater() }
+	if isBeingReplaced(m.Node) {
+		return true
+	}
+
+	// A node that still has a pod of the workload waits for the missing one.
+	waits := map[string]bool{}
+	for _, p := range d.byWorkload[e.Workload] {
+		waits[p.node] = waits[p.node] || p.live
+	}
+	for _, name := range d.drained {
+		if isBeingReplaced(name) && !waits[name] {
+			return true
+		}
+	}
+
+	return false
+}
+
+// eventDelay is how long a pod may take to start its containers before its events are read. Most pods are up without that request.
+const eventDelay = 10 * time.Second
+
+// whyNotUp returns the hindrance of a pod that exists. The reason begins with subject.
+func (d *decider) whyNotUp(e *entry, p *observedPod, subject string) hindrance {
+	t := p.trouble
+	isSlow := p.runningSince.IsZero() && d.now.Sub(p.firstSeen) >= eventDelay || p.hasRunFor(time.Minute, d.now)
+	if t.kind == noTrouble && !p.ready && p.node != "" && isSlow {
+		t = d.eventTrouble(p.Namespace, p.UID)
+	}
+
+	why := t.text
+	switch {
+	case p.node == "":
+		why = cmp.Or(why, "has not been scheduled yet")
+	case why == "" && !p.ready && d.now.Sub(p.firstSeen) >= ordinaryStart:
+		why = "is not ready"
+		if p.waiting != "" {
+			why = "has not started: " + quote("", p.waiting)
+		}
+	}
+	if p.node != "" {
+		subject += " on node " + p.node
+	}
+
+	return hindrance{reason: subject + " " + cmp.Or(why, "is starting"), trouble: t, pod: p, excused: t.kind == crashing && d.othersAreReturning(e)}
+}
+
+// whyUncreated returns why an owner has not created a successor. A controller tries less and less often, so what it has last reported may
+// have been fixed since. The API server's dry run tells.
+func (d *decider) whyUncreated(e *entry, m *move) hindrance {
+	const subject = "a new pod "
+	answer, known := d.ownerFact(m.Owner, current)
+	if !known {
+		return unanswered(answer)
+	}
+
+	owner := answer.owner
+	t := trouble{}
+	if owner.Refusal != "" {
+		t = troubleOfCreation(owner.Refusal)
+	} else if owner.UID != "" && d.now.Sub(m.Entered) >= eventDelay {
+		t = d.eventTrouble(m.Owner.Namespace, owner.UID)
+	}
+
+	switch {
+	case t.kind == noTrouble && d.tally(e).starting > 0:
+		return hindrance{reason: "other pods of it are starting first"}
+	case t.kind == noTrouble:
+		return hindrance{reason: subject + "has not been created"}
+	}
+
+	h := hindrance{reason: subject + t.text, trouble: t, excused: t.byWebhook && d.othersAreReturning(e)}
+	if m.Owner.IsCustom() {
+		return h
+	}
+
+	tried, known := d.admissionFact(m.Owner, m.Pod.Name, recent)
+	wouldBeAdmitted := known && tried.err == nil && tried.admission == nextpod.Admission{}
+	switch {
+	case known && tried.admission.Refusal != "":
+		return d.refusal(e, tried.admission)
+	case wouldBeAdmitted && t.byFullQuota:
+		return hindrance{reason: subject + "has not been created since its quota has room again"}
+	case wouldBeAdmitted && m.State.isMissing():
+		h.reason = "the API server would admit a new pod now, but the " + m.Owner.Kind + " has not tried again since its last refusal"
+		h.advice = "Make the controller try again, which it does by itself within 17 min."
+		h.command = []string{
+			"annotate", strings.ToLower(m.Owner.Kind), m.Owner.Name, "--namespace", m.Owner.Namespace,
+			"--overwrite", "muster.dev/try-again=" + strconv.FormatInt(m.Entered.Unix(), 10),
+		}
+	}
+
+	return h
+}
+
+// refusal returns the hindrance of a pod that the API server would not admit.
+func (d *decider) refusal(e *entry, a nextpod.Admission) hindrance {
+	t := troubleOfCreation(a.Refusal)
+	if !a.Temporary {
+		t.patience = definite
+	}
+
+	return hindrance{reason: "a new pod " + t.text, trouble: t, excused: a.Temporary && d.othersAreReturning(e)}
+}

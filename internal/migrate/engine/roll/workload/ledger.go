@@ -1,0 +1,226 @@
+package workload
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
+)
+
+// A ledger is all that a run remembers of its workloads. It is stored whole, as JSON.
+type ledger struct {
+	runstate.Leftovers
+	// Began is when the run began, and Rollback is true if it has been turned into a rollback.
+	Began    time.Time `json:"began,omitzero"`
+	Rollback bool      `json:"rollback,omitempty"`
+
+	Entries []*entry `json:"workloads,omitempty"`
+	// CronJobs have yet to pass their trial. They are listed once.
+	CronJobs       []*cronJob `json:"cronJobs,omitempty"`
+	CronJobsListed bool       `json:"cronJobsListed,omitempty"`
+	// DaemonSets has the waits for DaemonSets on new nodes, by DaemonSet and pool.
+	DaemonSets map[string]clock `json:"daemonSets,omitempty"`
+	// FailedAt is when the first workload was found unable to move; zero while none is.
+	FailedAt time.Time `json:"failedAt,omitzero"`
+}
+
+// An entry is a workload that has worked during the run, or has pods to move.
+type entry struct {
+	Workload health.Ref `json:"workload"`
+	// Ready is how many pods were up when it was first seen to work; 0 if it has not worked.
+	Ready int `json:"ready,omitempty"`
+	// HasStandbys is true if some of its pods run without being ready, beside others that are.
+	HasStandbys bool `json:"hasStandbys,omitempty"`
+	// Capacity is how many of its pods had a node when another last had none; 0 if all have always had one.
+	Capacity int `json:"capacity,omitempty"`
+
+	// Moves are in the order in which they were opened.
+	Moves []*move `json:"moves,omitempty"`
+	// Level is how many pods would be up without the moves.
+	Level int `json:"level,omitempty"`
+	// Known has the pods that are no successors. It is nil while no move needs one.
+	Known *podSet `json:"known,omitempty"`
+	// Rebounds are successors that have become ready on a drained node.
+	Rebounds []types.UID `json:"rebounds,omitempty"`
+
+	// Canary is the first successor that was up on a new node, and HadCanary stays true after its probation.
+	Canary    *canary `json:"canary,omitempty"`
+	HadCanary bool    `json:"hadCanary,omitempty"`
+}
+
+// A move takes one working pod off an old node. It is closed when the pod is gone and its successor is up.
+type move struct {
+	Pod   podID      `json:"pod"`
+	Owner health.Ref `json:"owner,omitzero"`
+	Node  string     `json:"node"`
+
+	State   state     `json:"state"`
+	Entered time.Time `json:"entered,omitzero"`
+	clock
+	// Successor is the pod that takes its place; zero while there is none.
+	Successor podID `json:"successor,omitzero"`
+	// Trial is set in the state trying, and Tried afterwards.
+	Trial *trial `json:"trial,omitempty"`
+	Tried bool   `json:"tried,omitempty"`
+	// AfterCordon means that a surge has failed before the node was cordoned, and NoSurge that one has failed afterwards.
+	AfterCordon bool `json:"afterCordon,omitempty"`
+	NoSurge     bool `json:"noSurge,omitempty"`
+
+	// RunsOnce is true for a pod that may have no successor because its work is done.
+	RunsOnce bool `json:"runsOnce,omitempty"`
+	// Standby is true for a pod that ran without being ready, so that its successor only has to run.
+	Standby bool `json:"standby,omitempty"`
+	// Steady is true if the pod did not crash on its old node.
+	Steady bool `json:"steady,omitempty"`
+	// Generation is that of a custom resource at the eviction; 0 if it is not known.
+	Generation int64 `json:"generation,omitempty"`
+}
+
+// state is where a move is. A surge goes from waiting through released to replaced. An eviction goes from waiting through trying and
+// allowed to the states in which the pod is missing.
+type state string
+
+// The states in which the old pod still runs.
+const (
+	waiting   state = "waiting"   // for its turn, or for an answer
+	trying    state = "trying"    // a trial pod shows whether its successor could start
+	finishing state = "finishing" // its work would be lost, so it may finish
+	released  state = "released"  // it is out of its ReplicaSet, which starts its successor
+	reclaimed state = "reclaimed" // it goes back into its ReplicaSet
+	replaced  state = "replaced"  // it may be evicted, because its successor is up
+	allowed   state = "allowed"   // it may be evicted, although no successor is up
+)
+
+// The states in which the pod is missing.
+const (
+	terminating state = "terminating" // and has no successor yet
+	uncreated   state = "uncreated"   // its successor has not been created
+	nodeless    state = "nodeless"    // its successor fits on no node
+	starting    state = "starting"    // its successor is starting, or fails to
+	rebounded   state = "rebounded"   // its successor tolerates the cordon, and serves on a drained node
+	stranded    state = "stranded"    // that node is gone, and Kubernetes has yet to replace the successor
+)
+
+func (s state) isMissing() bool {
+	return slices.Contains([]state{terminating, uncreated, nodeless, starting, rebounded, stranded}, s)
+}
+
+// needsSuccessor reports whether the move has gone far enough for a successor to be expected.
+func (s state) needsSuccessor() bool {
+	return s == released || s == replaced || s == allowed || s.isMissing()
+}
+
+// enter changes the state of a move, and begins a new wait. One successor after the other may be created and end, which is one wait.
+func (m *move) enter(s state, now time.Time) {
+	if m.State == s {
+		return
+	}
+
+	isSameWait := m.State == uncreated && s == starting || m.State == starting && s == uncreated
+	if !isSameWait {
+		m.clock = clock{}
+	}
+	m.State, m.Entered = s, now
+}
+
+func (e *entry) hasMove(matches func(state) bool) bool {
+	for _, m := range e.Moves {
+		if matches(m.State) {
+			return true
+		}
+	}
+
+	return false
+}
+
+// A podSet has all pods that were created before a time, and some later ones. That keeps it small however many pods a workload has. It
+// is never changed.
+type podSet struct {
+	Before time.Time          `json:"before,omitzero"`
+	Later  map[types.UID]bool `json:"later,omitempty"`
+}
+
+// newPodSet returns the set of those pods for which include is true. It has no pod that is yet to be created.
+func newPodSet(pods []*observedPod, include func(*observedPod) bool) *podSet {
+	// Each API server stamps a pod by its own clock.
+	const clockSkew = time.Minute
+
+	s := &podSet{Later: map[types.UID]bool{}}
+	for _, p := range pods {
+		if p.created.After(s.Before) {
+			s.Before = p.created
+		}
+	}
+	for _, p := range pods {
+		if !include(p) && p.created.Before(s.Before) {
+			s.Before = p.created
+		}
+	}
+	if !s.Before.IsZero() {
+		s.Before = s.Before.Add(-clockSkew)
+	}
+
+	for _, p := range pods {
+		if include(p) && !p.created.Before(s.Before) {
+			s.Later[p.UID] = true
+		}
+	}
+
+	return s
+}
+
+// has reports whether a pod is in the set. A nil set has all.
+func (s *podSet) has(p *observedPod) bool {
+	return s == nil || p.created.Before(s.Before) || s.Later[p.UID]
+}
+
+// clone returns a ledger that can be changed without changing l. A trial, a canary and a set of pods are only ever replaced.
+func (l *ledger) clone() *ledger {
+	next := *l
+	next.DaemonSets = maps.Clone(l.DaemonSets)
+	next.CronJobs = cloneEach(l.CronJobs)
+
+	next.Entries = cloneEach(l.Entries)
+	for _, e := range next.Entries {
+		e.Moves, e.Rebounds = cloneEach(e.Moves), slices.Clone(e.Rebounds)
+	}
+
+	return &next
+}
+
+func cloneEach[T any](all []*T) (copies []*T) {
+	for _, item := range all {
+		copies = append(copies, new(*item))
+	}
+
+	return copies
+}
+
+// restart makes the next process begin each wait anew, since the operator may have fixed its cause. Only the missing pods stay.
+func (l *ledger) restart() {
+	l.FailedAt, l.DaemonSets = time.Time{}, nil
+	for _, c := range l.CronJobs {
+		c.Trial, c.clock = nil, clock{}
+	}
+
+	for _, e := range l.Entries {
+		e.Moves = slices.DeleteFunc(e.Moves, func(m *move) bool { return !m.State.isMissing() && m.State != allowed })
+		for _, m := range e.Moves {
+			m.Entered, m.clock = time.Time{}, clock{}
+		}
+	}
+}
+
+// turnBack prepares the ledger for a rollback, in which other nodes are old. The pods that were moving need none of them.
+func (l *ledger) turnBack() {
+	l.restart()
+	l.Rollback, l.CronJobs = true, nil
+
+	for n, e := range l.Entries {
+		l.Entries[n] = &entry{Workload: e.Workload, Ready: e.Ready, HasStandbys: e.HasStandbys, Capacity: e.Capacity}
+	}
+}

@@ -1,0 +1,194 @@
+package workload
+
+import (
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
+)
+
+// A pod that loses its label pod-template-hash no longer belongs to its ReplicaSet, which creates another. The pod keeps running, and its
+// Services and its budget still select it. That changes no Deployment, so it does not fight an autoscaler or GitOps.
+
+// maySurge reports whether the successor of a Deployment's pod can start first. If known is false, the fact says why it is unknown.
+func (d *decider) maySurge(m *move, p *observedPod, deployment nextpod.Owner) (may bool, _ fact, known bool) {
+	if m.NoSurge || deployment.Strategy.MaxSurge == 0 {
+		return false, fact{}, true
+	}
+
+	r := read{kind: readNamespace}
+	r.about.Namespace = p.Namespace
+	f, known := d.fact(r, settled)
+	if f.isDenied() {
+		d.noteCannotSurge("list Services and PodDisruptionBudgets")
+	}
+
+	may = known && f.err == nil && nextpod.WhyNoSurge(deployment.Strategy, p.labels, p.claims, f.namespace) == ""
+	return may, f, known
+}
+
+func (d *decider) noteCannotSurge(permission string) {
+	d.note("Muster evicts the pods of Deployments before their successors start, because the kubeconfig's user may not " + permission)
+}
+
+// surge releases a pod if its Deployment's surge has room for one more.
+func (t *turn) surge(m *move, p *observedPod, deployment nextpod.Owner) {
+	// A critical pod that is pending fails the validation, for which the drain waits.
+	if !t.asked[p.podID] && (m.AfterCordon || p.critical) {
+		t.wait(m, "its node has yet to be cordoned")
+		return
+	}
+	if t.surging >= deployment.Strategy.MaxSurge || t.isTroubled {
+		t.wait(m, "pod "+p.Name+" waits for its turn")
+		return
+	}
+
+	t.surging++
+	t.sendOut(m, p, released)
+	t.judgeSurge(t.entry, m)
+}
+
+// judgeSurge reports on a pod that is to be released, or has been, and gives the surge up if only that pod is in its successor's way.
+func (d *decider) judgeSurge(e *entry, m *move) {
+	p, s := d.pods[m.Pod], d.pods[m.Successor]
+	deployment, known := d.ownerFact(e.Workload, settled)
+
+	switch {
+	case !known:
+		d.hold(e, m, unanswered(deployment))
+
+	case !p.isReleased():
+		d.release(e, m, p, deployment.owner)
+
+	case s == nil:
+		h := d.whyUncreated(e, m)
+		if owner, _ := d.ownerFact(m.Owner, current); nextpod.IsFullQuota(owner.owner.Refusal) {
+			d.giveUpSurge(m)
+			return
+		}
+		d.hold(e, m, d.unlessRejected(e, m, h))
+
+	case s.trouble.kind == unschedulable:
+		d.awaitRoom(e, m, s)
+
+	case s.node == m.Node && !d.draining[m.Node] && !d.nodes[m.Node].draining:
+		d.giveUpSurge(m)
+
+	case e.isRebound(s) && d.asked[m.Pod]:
+		m.enter(allowed, d.now)
+
+	default:
+		d.awaitSuccessor(e, m, s, deployment.owner)
+	}
+}
+
+// release takes a pod out of its ReplicaSet, unless that has been refused.
+func (d *decider) release(e *entry, m *move, p *observedPod, deployment nextpod.Owner) {
+	err := d.failures[p.key()]
+	if nextpod.IsDenied(err) {
+		d.noteCannotSurge("patch pods")
+	} else if nextpod.IsRefusal(err) {
+		d.note("Muster evicts the pods of " + e.Workload.String() + " before their successors start, because it cannot relabel them: " + quote("", err.Error()))
+	}
+	if nextpod.IsRefusal(err) || deployment.UID == "" {
+		m.NoSurge = true
+		m.enter(waiting, d.now)
+		return
+	}
+
+	owner := metav1.OwnerReference{APIVersion: deployment.APIVersion, Kind: deployment.Kind, Name: deployment.Name, UID: deployment.UID}
+	d.releases = append(d.releases, release{&p.Pod, owner})
+
+	h := hindrance{reason: "a new pod is about to start beside pod " + p.Name}
+	if err != nil {
+		h.reason = "Muster cannot relabel pod " + p.Name + ": " + quote("", err.Error())
+	}
+	d.hold(e, m, h)
+}
+
+// giveUpSurge puts a pod back into its ReplicaSet. It is then tried and evicted, unless its node has yet to be cordoned.
+func (d *decider) giveUpSurge(m *move) {
+	m.AfterCordon, m.NoSurge = true, d.asked[m.Pod]
+	m.enter(reclaimed, d.now)
+}
+
+// roomGrace is how long a successor may wait for room on a new node. A fresh node has taints for a moment, and the scheduler backs off for
+// up to 10 s.
+const roomGrace = 20 * time.Second
+
+// awaitRoom waits briefly for a successor that fits on no node. Its predecessor may hold the only room, the host port or the place that its
+// anti-affinity allows. If something else is wrong, the trial finds that.
+func (d *decider) awaitRoom(e *entry, m *move, s *observedPod) {
+	if d.nodes[m.Node].isReplacedLater() || d.now.Sub(s.firstSeen) >= roomGrace {
+		d.giveUpSurge(m)
+		return
+	}
+
+	d.hold(e, m, hindrance{reason: "its new pod " + s.trouble.text, pod: s})
+}
+
+// awaitSuccessor waits for a successor that has a node.
+func (d *decider) awaitSuccessor(e *entry, m *move, s *observedPod, deployment nextpod.Owner) {
+	h := d.unlessRejected(e, m, d.whyNotUp(e, s, "its new pod"))
+
+	// The kubelet reports an object that is missing like one that is late. The API server knows at once.
+	if h.trouble.kind == refused && h.trouble.patience == unlikely {
+		tried, known := d.admissionFact(m.Owner, m.Pod.Name, recent)
+		if known && tried.admission.Refusal != "" && !tried.admission.Temporary {
+			h.trouble.patience = definite
+		}
+	}
+
+	runsUnready := !s.ready && s.hasRunFor(0, d.now)
+	h.excused = h.excused || runsUnready && d.othersAreReturning(e)
+	if runsUnready && !h.excused && d.mayHandOver(e, m, s, deployment) {
+		m.enter(allowed, d.now)
+		return
+	}
+
+	if runsUnready && deployment.Strategy.MaxUnavailable == 0 {
+		h.advice = "If the new pod waits for a lock that the old pod holds, let the Deployment's strategy have one unavailable pod. " +
+			"If it is only slow, pass a longer --drain-timeout."
+		h.command = []string{
+			"patch", "deployment", e.Workload.Name, "--namespace", e.Workload.Namespace,
+			"--patch", `{"spec":{"strategy":{"rollingUpdate":{"maxUnavailable":1}}}}`,
+		}
+	}
+	d.hold(e, m, h)
+}
+
+// mayHandOver reports whether an old pod may go although its successor only runs, and is not ready. The successor may wait for a lock that
+// the old pod holds. Only one pod goes, and only if the workload had such standbys before, or its own rollout would do the same.
+func (d *decider) mayHandOver(e *entry, m *move, s *observedPod, deployment nextpod.Owner) bool {
+	isAway := func(s state) bool { return s == allowed || s.isMissing() }
+	if !d.asked[m.Pod] || !d.ledger.FailedAt.IsZero() || e.hasMove(isAway) {
+		return false
+	}
+	if e.HasStandbys {
+		return s.hasRunFor(s.minReady(d.Rules), d.now)
+	}
+
+	// A pod that is up on a new node shows that no lock is needed.
+	patience := ordinaryStart + s.startup
+	hasWaited := s.hasRunFor(patience, d.now) && !m.Since.IsZero() && d.now.Sub(m.Since) >= patience
+	staysAvailable := d.tally(e).ready-1 >= deployment.Wanted-deployment.Strategy.MaxUnavailable
+
+	return hasWaited && staysAvailable && deployment.Strategy.MaxUnavailable > 0 && !d.proven[m.Owner]
+}
+
+// reclaimUnlessMoving puts a released pod back into its ReplicaSet, unless its move, which may be nil, needs it released.
+func (d *decider) reclaimUnlessMoving(p *observedPod, m *move) {
+	if m != nil && m.State.needsSuccessor() {
+		return
+	}
+
+	// The ReplicaSet then deletes a pod. It chooses one that has not started, but of two that run it might choose the old one.
+	r := reclamation{pod: &p.Pod}
+	if m != nil {
+		if s := d.inPlace(m.Successor); s != nil && !s.up && (s.restarts > 0 || !s.runningSince.IsZero()) {
+			r.successor = s.podID
+		}
+	}
+	d.reclamations = append(d.reclamations, r)
+}

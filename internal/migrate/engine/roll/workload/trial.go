@@ -1,0 +1,197 @@
+package workload
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
+	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
+)
+
+// A trial is a harmless copy of a workload's next pod; see [nextpod.Trial]. It is never changed.
+type trial struct {
+	// Pod has no UID.
+	Pod   podID `json:"pod"`
+	Stage stage `json:"stage"`
+}
+
+// stage says on which nodes a trial runs. One that fits on none of them goes on to the next stage.
+type stage string
+
+const (
+	onNewNode   stage = "new-node"
+	onOtherNode stage = "other-node" // any but the pod's own, to find out whether the successor could go anywhere
+	onAnyNode   stage = "any-node"   // which still asks the registry, and reads what the pod names
+)
+
+// mostTrials bounds how many trials pull images at once.
+const mostTrials = 16
+
+// A trialSubject is the pod whose successor is tried. A CronJob has no pod and no node.
+type trialSubject struct {
+	entry     *entry
+	owner     health.Ref
+	pod, node string
+}
+
+// try advances the trial of a pod, and reports whether it is over. Otherwise it reports on the move.
+func (t *turn) try(m *move, p *observedPod) bool {
+	if m.Tried || t.tried[m.Owner] {
+		m.Tried, m.Trial = true, nil
+		m.enter(waiting, t.now)
+		return true
+	}
+	if m.State != trying && t.isBeingTried {
+		t.wait(m, "another of its pods is being tried")
+		return false
+	}
+
+	t.isBeingTried = true
+	m.enter(trying, t.now)
+
+	var h hindrance
+	m.Trial, h, m.Tried = t.runTrial(m.Trial, trialSubject{t.entry, m.Owner, p.Name, m.Node})
+	if m.Tried {
+		t.isBeingTried, t.tried[m.Owner] = false, m.Owner.Is("ReplicaSet")
+		m.enter(waiting, t.now)
+		return true
+	}
+
+	// A pod that could not run again may still finish.
+	if p.runsOnce {
+		h.trouble = trouble{}
+	}
+	t.hold(t.entry, m, h)
+
+	return false
+}
+
+// admit reports whether the API server would admit an owner's next pod, or cannot say. Otherwise it returns what speaks against that. An
+// object for which the user may not look is found by the trial pod.
+func (d *decider) admit(e *entry, owner health.Ref, pod string) (hindrance, bool) {
+	f, known := d.admissionFact(owner, pod, recent)
+	switch {
+	case !known:
+		return unanswered(f), false
+	case f.admission.Refusal != "":
+		return d.refusal(e, f.admission), false
+	case f.isDenied():
+		d.noteDenial("whether new nodes can start the next pods of workloads", "get their owners")
+	}
+
+	return hindrance{}, true
+}
+
+// runTrial advances a trial, which is nil at first, and returns it. It is over when it has passed, or cannot be made.
+func (d *decider) runTrial(t *trial, s trialSubject) (_ *trial, _ hindrance, isOver bool) {
+	var p *observedPod
+	if t != nil {
+		p = d.trials[t.Pod.key()]
+	}
+	if p == nil {
+		return d.startTrial(t, s)
+	}
+
+	h := d.whyNotUp(s.entry, p, "a trial of its next pod")
+	hasNoRoom := p.trouble.byRoom || !p.live && p.trouble.kind == noTrouble
+	switch {
+	case p.passedTrial:
+		return nil, h, true
+
+	case p.terminating:
+		return d.startTrial(d.newTrial(s, t.Stage), s)
+
+	case p.trouble.kind == unschedulable && t.Stage == onNewNode && !hasNoRoom && d.nodes[s.node].detached:
+		return d.startTrial(d.newTrial(s, onOtherNode), s)
+
+	case p.trouble.kind == unschedulable && t.Stage == onOtherNode && !hasNoRoom:
+		h.trouble.patience, h.excused = definite, d.booting
+		return t, h, false
+
+	case p.trouble.kind == unschedulable && t.Stage != onAnyNode:
+		return d.startTrial(d.newTrial(s, onAnyNode), s)
+
+	case p.trouble.kind == unschedulable, hasNoRoom:
+		d.noteUntried(s, h.reason)
+		return nil, h, true
+	}
+
+	return t, h, false
+}
+
+// startTrial creates a trial's pod, if the API server would admit the pod for which it stands.
+func (d *decider) startTrial(t *trial, s trialSubject) (_ *trial, _ hindrance, isOver bool) {
+	if t == nil && d.runningTrials >= mostTrials {
+		return nil, hindrance{reason: "other workloads are being tried first", excused: true}, false
+	}
+
+	if h, isAdmitted := d.admit(s.entry, s.owner, s.pod); !isAdmitted {
+		return nil, h, false
+	}
+	f, _ := d.admissionFact(s.owner, s.pod, recent)
+	if f.next == nil {
+		return nil, hindrance{}, true
+	}
+
+	if t == nil {
+		d.runningTrials++
+		t = d.newTrial(s, onNewNode)
+	}
+
+	h := hindrance{reason: "a trial of its next pod is about to start"}
+	switch err := d.failures[t.Pod.key()]; {
+	case nextpod.IsDenied(err):
+		d.noteDenial("whether new nodes can start the next pods of workloads", "create pods")
+		return nil, h, true
+	case nextpod.IsRefusal(err):
+		d.noteUntried(s, "its trial pod is refused: "+quote("", err.Error()))
+		return nil, h, true
+	case err != nil:
+		h.reason = "its trial pod cannot be created: " + quote("", err.Error())
+	}
+
+	var place nextpod.Place
+	switch t.Stage {
+	case onNewNode:
+		place.NewNodes = d.newNodesForTrials()
+	case onOtherNode:
+		place.NotOn = s.node
+	}
+	d.newTrials = append(d.newTrials, nextpod.Trial(f.next, t.Pod.Name, place))
+
+	return t, h, false
+}
+
+func (d *decider) newTrial(s trialSubject, at stage) *trial {
+	if len(d.newNodesForTrials()) == 0 {
+		at = onAnyNode
+	}
+
+	sum := sha256.Sum256(fmt.Append(nil, s.owner, s.pod, at, d.now.UnixNano()))
+	return &trial{Pod: podID{Namespace: s.owner.Namespace, Name: fmt.Sprintf("muster-trial-%x", sum[:5])}, Stage: at}
+}
+
+// newNodesForTrials returns the emptiest new node of each pool, to which successors will probably go too.
+func (d *decider) newNodesForTrials() []string {
+	if d.trialNodes != nil {
+		return d.trialNodes
+	}
+
+	emptiest := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(d.nodes)) {
+		n := d.nodes[name]
+		best, hasOne := emptiest[n.pool]
+		if n.new && n.healthy && !n.cordoned && (!hasOne || len(d.byNode[name]) < len(d.byNode[best])) {
+			emptiest[n.pool] = name
+		}
+	}
+
+	d.trialNodes = append([]string{}, slices.Sorted(maps.Values(emptiest))...)
+	return d.trialNodes
+}
+
+func (d *decider) noteUntried(s trialSubject, why string) {
+	d.note("not checked: whether a new node can start the next pod of " + s.entry.Workload.String() + "; " + why)
+}

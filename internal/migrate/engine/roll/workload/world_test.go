@@ -1,0 +1,372 @@
+package workload
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
+	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
+)
+
+// A world is a cluster in which nothing happens by itself. All its objects are in the namespace shop.
+type world struct {
+	now       time.Time
+	instances []roll.Instance
+	pods      []*corev1.Pod
+	serial    int
+
+	// owners, refusals and events are by the name of a workload, or of a pod.
+	owners    map[string]nextpod.Owner
+	refusals  map[string]string
+	events    map[string]corev1.Event
+	namespace nextpod.Namespace
+	// denied has the verbs on pods that the user lacks.
+	denied map[string]bool
+}
+
+func newWorld() *world {
+	return &world{
+		now:    time.Date(2027, 1, 5, 9, 0, 0, 0, time.UTC),
+		owners: map[string]nextpod.Owner{}, refusals: map[string]string{}, events: map[string]corev1.Event{}, denied: map[string]bool{},
+	}
+}
+
+// setNode adds or changes a node. Those whose names begin with "old" are outdated.
+func (w *world) setNode(name string, traits ...string) {
+	at := slices.IndexFunc(w.instances, func(i roll.Instance) bool { return i.ID == name })
+	if at < 0 {
+		at = len(w.instances)
+		w.instances = append(w.instances, roll.Instance{ID: name, Outdated: strings.HasPrefix(name, "old"), Node: &roll.Node{Name: name}})
+	}
+
+	i := &w.instances[at]
+	for _, trait := range traits {
+		switch trait {
+		case "detached":
+			i.Detached = true
+		case "broken":
+			i.Node.Problem = "is not Ready"
+		case "cordoned", "open":
+			i.Node.Cordoned, i.Node.Draining = trait == "cordoned", trait == "cordoned"
+		case "gone":
+			w.instances = slices.Delete(w.instances, at, at+1)
+		}
+	}
+}
+
+func (w *world) snapshot() roll.Snapshot {
+	g := roll.Group{Name: "nodes", Instances: w.instances}
+	for _, i := range w.instances {
+		if !i.Detached {
+			g.Desired++
+		}
+	}
+
+	return roll.Snapshot{Time: w.now, Groups: []roll.Group{g}}
+}
+
+func (w *world) summaries() (all []Pod) {
+	for _, p := range w.pods {
+		all = append(all, Summarize(p))
+	}
+
+	return all
+}
+
+// setOwner adds or changes a workload, by settings such as replicas=2.
+func (w *world) setOwner(kind, name string, settings ...string) {
+	o, exists := w.owners[name]
+	if !exists {
+		apiVersion := map[string]string{"Job": "batch/v1", "CronJob": "batch/v1", "Database": "db.example.com/v1"}[kind]
+		if apiVersion == "" {
+			apiVersion = "apps/v1"
+		}
+		o = nextpod.Owner{Ref: health.Ref{APIVersion: apiVersion, Kind: kind, Namespace: "shop", Name: name}, UID: types.UID(name), Wanted: 1, HasReplicas: true}
+	}
+
+	for _, setting := range settings {
+		key, value, _ := strings.Cut(setting, "=")
+		n, _ := strconv.Atoi(value)
+		switch key {
+		case "replicas":
+			o.Wanted = n
+		case "maxSurge":
+			o.Strategy.MaxSurge = n
+		case "maxUnavailable":
+			o.Strategy.MaxUnavailable = n
+		case "OrderedReady":
+			o.InOrder = true
+		case "retries":
+			o.Job.Retries = n
+		case "failed":
+			o.Wanted, o.Job.Failure = 0, "it has failed (Job has reached the specified backoff limit)"
+		case "cannot-create":
+			o.Refusal = messages[value]
+		case "budget-forbids":
+			spec := policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt32(0)), Selector: &metav1.LabelSelector{}}
+			w.namespace.Budgets = []policyv1.PodDisruptionBudget{{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}}
+		default:
+			panic("unknown setting " + setting)
+		}
+	}
+	w.owners[name] = o
+}
+
+// messages are those of Kubernetes 1.34.
+var messages = map[string]string{
+	"account": `pods "web-" is forbidden: error looking up service account shop/web: serviceaccount "web" not found`,
+	"secret":  `secrets "db" not found`,
+	"quota":   `pods "web-x" is forbidden: exceeded quota: pods, requested: pods=1, used: pods=1, limited: pods=1`,
+	"room":    "0/2 nodes are available: 1 Insufficient cpu, 1 node(s) were unschedulable.",
+	"label":   "0/2 nodes are available: 1 node(s) didn't match Pod's node affinity/selector, 1 node(s) were unschedulable.",
+	"spread":  "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) didn't match pod topology spread constraints.",
+}
+
+// addPod adds a pod of the workload whose name begins its own, or else one without a controller.
+func (w *world) addPod(name string) *corev1.Pod {
+	w.serial++
+	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(fmt.Sprint(w.serial)), CreationTimestamp: metav1.NewTime(w.now)}}
+	p.Labels, p.Spec.Containers = map[string]string{}, []corev1.Container{{Name: "main"}}
+	p.Status = corev1.PodStatus{Phase: corev1.PodPending, StartTime: new(metav1.NewTime(w.now))}
+
+	workload, _, _ := strings.Cut(name, "-")
+	if o, exists := w.owners[workload]; exists {
+		p.OwnerReferences = []metav1.OwnerReference{{APIVersion: o.APIVersion, Kind: o.Kind, Name: o.Name, Controller: new(true)}}
+		if o.Kind == "Deployment" {
+			setTemplate(p, workload, "v1")
+		}
+		if o.Kind == "Job" {
+			p.Spec.RestartPolicy = corev1.RestartPolicyNever
+		}
+	}
+
+	w.pods = append(w.pods, p)
+	return p
+}
+
+func setTemplate(p *corev1.Pod, deployment, hash string) {
+	p.OwnerReferences[0].Kind, p.OwnerReferences[0].Name, p.Labels["pod-template-hash"] = "ReplicaSet", deployment+"-"+hash, hash
+}
+
+func (w *world) findPod(name string) *corev1.Pod {
+	for _, p := range w.pods {
+		if p.Name == name || name == "trial" && health.IsMusters(p) {
+			return p
+		}
+	}
+
+	return nil
+}
+
+func (w *world) removePod(id podID) {
+	w.pods = slices.DeleteFunc(w.pods, func(p *corev1.Pod) bool { return p.Name == id.Name })
+}
+
+// setPod adds or changes a pod. A word that is no trait is its node.
+func (w *world) setPod(name string, traits ...string) {
+	p := w.findPod(name)
+	if p == nil {
+		p = w.addPod(name)
+	}
+
+	for _, trait := range traits {
+		key, value, _ := strings.Cut(trait, "=")
+		if !w.setStatus(p, key, value) && !w.setSpec(p, key) {
+			p.Spec.NodeName = trait
+		}
+	}
+}
+
+func (w *world) setSpec(p *corev1.Pod, trait string) bool {
+	switch trait {
+	case "tolerant":
+		p.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
+	case "claim":
+		p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}}
+	case "do-not-disrupt":
+		p.Annotations = map[string]string{"karpenter.sh/do-not-disrupt": "true"}
+	case "pulls-always":
+		p.Spec.Containers[0].ImagePullPolicy = corev1.PullAlways
+	case "runs-once":
+		p.Spec.RestartPolicy = corev1.RestartPolicyNever
+	case "next-template":
+		setTemplate(p, strings.Split(p.Name, "-")[0], "v2")
+	case "slow-to-stop":
+		p.Finalizers = []string{"example.com/slow"}
+	case "gone":
+		w.removePod(idOf(p))
+	default:
+		return false
+	}
+
+	return true
+}
+
+func (w *world) setStatus(p *corev1.Pod, trait, value string) bool {
+	at := metav1.NewTime(w.now)
+	status, ready := corev1.ContainerStatus{Name: "main"}, corev1.ConditionFalse
+	if len(p.Status.ContainerStatuses) > 0 {
+		status = p.Status.ContainerStatuses[0]
+	}
+	run := func() {
+		p.Status.Phase = corev1.PodRunning
+		if status.State.Running == nil {
+			status.State = corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: at}}
+		}
+	}
+
+	switch trait {
+	case "serving", "standby": // for a day
+		at = metav1.NewTime(w.now.Add(-24 * time.Hour))
+		p.CreationTimestamp, p.Status.StartTime = at, &at
+		run()
+		if trait == "serving" {
+			ready = corev1.ConditionTrue
+		}
+	case "ready":
+		run()
+		ready = corev1.ConditionTrue
+	case "unready":
+		run()
+	case "crashed":
+		restarts, _ := strconv.Atoi(value)
+		p.Status.Phase, status.RestartCount = corev1.PodRunning, int32(restarts)
+		status.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
+		status.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 137, Reason: "OOMKilled", StartedAt: at, FinishedAt: at}
+	case "no-image":
+		status.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull", Message: "shop/app:1: not found"}}
+	case "rejected":
+		p.Status.Phase, p.Status.Reason, p.Status.Message = corev1.PodFailed, "SysctlForbidden", `Pod was rejected: forbidden sysctl: "net.core.somaxconn" not allowlisted`
+		return true
+	case "start-error":
+		p.Status.Phase, status.State = corev1.PodFailed, corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 128, Reason: "StartError"}}
+	case "unschedulable":
+		p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Reason: corev1.PodReasonUnschedulable, Message: messages[value]}}
+		return true
+	default:
+		return false
+	}
+
+	p.Status.ContainerStatuses = []corev1.ContainerStatus{status}
+	if health.ReadyCondition(p).Status != ready {
+		p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready, LastTransitionTime: at}}
+	}
+
+	return true
+}
+
+func denial(verb string) error {
+	return apierrors.NewForbidden(schema.GroupResource{Resource: "pods"}, "", fmt.Errorf(`User "operator" cannot %s resource "pods"`, verb)) //nolint:staticcheck // Kubernetes's text
+}
+
+// answer returns the fact for a read.
+func (w *world) answer(r read) fact {
+	name, _, _ := strings.Cut(r.about.Name, "-")
+	f := fact{at: w.now}
+
+	switch r.kind {
+	case readOwner:
+		f.owner = w.owners[name]
+		f.owner.Ref = r.about
+	case readNamespace:
+		f.namespace = w.namespace
+	case readAdmission:
+		f.next = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main"}}}}
+		f.admission.Refusal = w.refusals[name]
+		if w.denied["create"] {
+			f.admission = nextpod.Admission{Denied: denial("create")}
+		}
+	case readCronJobs:
+		for _, o := range w.owners {
+			if o.Kind == "CronJob" {
+				f.cronJobs = append(f.cronJobs, nextpod.CronJob{Owner: o})
+			}
+		}
+	}
+
+	return f
+}
+
+// apply makes the changes of a decision, and describes them. It returns their errors.
+func (w *world) apply(d decision, say func(format string, args ...any)) map[string]error {
+	failures := map[string]error{}
+	for _, r := range d.releases {
+		if w.denied["patch"] {
+			failures[r.pod.key()] = denial("patch")
+			continue
+		}
+
+		say("release %s", r.pod.Name)
+		p := w.findPod(r.pod.Name)
+		replicaSet, _ := json.Marshal(p.OwnerReferences[0])
+		p.Labels = map[string]string{health.LabelReleased: p.Labels["pod-template-hash"]}
+		p.Annotations, p.OwnerReferences = map[string]string{health.LabelReleased: string(replicaSet)}, []metav1.OwnerReference{r.deployment}
+	}
+
+	for _, r := range d.reclamations {
+		if r.successor.Name != "" {
+			say("delete %s", r.successor.Name)
+			w.removePod(r.successor)
+		}
+
+		say("put %s back into %s", r.pod.Name, r.pod.releasedFrom.Name)
+		p := w.findPod(r.pod.Name)
+		p.Labels = map[string]string{"pod-template-hash": p.Labels[health.LabelReleased]}
+		p.Annotations, p.OwnerReferences = nil, []metav1.OwnerReference{*r.pod.releasedFrom}
+	}
+
+	for _, id := range d.oldTrials {
+		say("delete the trial pod")
+		w.removePod(id)
+	}
+	for _, p := range d.newTrials {
+		if w.denied["create"] {
+			failures[idOf(p).key()] = denial("create")
+			continue
+		}
+
+		say("create a trial pod on %s", placeOf(p))
+		p.UID, p.CreationTimestamp = types.UID(p.Name), metav1.NewTime(w.now)
+		w.pods = append(w.pods, p)
+	}
+
+	for _, p := range slices.Clone(w.pods) {
+		if !d.evictable[idOf(p)] || p.DeletionTimestamp != nil {
+			continue
+		}
+
+		say("evict %s", p.Name)
+		p.DeletionTimestamp = new(metav1.NewTime(w.now))
+		if len(p.Finalizers) == 0 {
+			w.removePod(idOf(p))
+		}
+	}
+
+	return failures
+}
+
+func placeOf(trial *corev1.Pod) string {
+	if trial.Spec.Affinity == nil {
+		return "any node"
+	}
+
+	field := trial.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms[0].MatchFields[0]
+	if field.Operator == corev1.NodeSelectorOpNotIn {
+		return "any node but " + field.Values[0]
+	}
+
+	return field.Values[0]
+}
