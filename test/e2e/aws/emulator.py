@@ -107,9 +107,20 @@ def detached_late(known, self, group_name, instance_ids, should_decrement):
     states = states_of(self, instance_ids)
     for state in states:
         state.auto_scaling_group.desired_capacity -= 1 if should_decrement else 0
-        leave(state, "Detaching")
+        leave(state, "Terminating:Proceed" if state.lifecycle_state == "Terminating:Wait" else "Detaching")
     later(DETACHING_SECONDS, known, self, group_name, instance_ids, False)
     return [moto.autoscaling.models.DetachInstanceActivity(s.instance) for s in states]
+
+
+# moto detaches an instance in order to terminate it. In AWS it is Terminating until it is gone, with a hook or without one
+# ("Amazon EC2 Auto Scaling instance lifecycle").
+@rule(AutoScalingBackend, "terminate_instance")
+def never_detaching(known, self, instance_id, should_decrement):
+    activity = known(self, instance_id, should_decrement)
+    for state in states_of(self, [instance_id]):
+        if state.lifecycle_state == "Detaching":
+            state.lifecycle_state = "Terminating"
+    return activity
 
 
 # A new instance is in Pending:Wait until its launch hook is completed. kOps's hook abandons it after the timeout
