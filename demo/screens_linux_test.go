@@ -72,7 +72,7 @@ func TestTheDemoInATerminal(t *testing.T) {
 	wantOnScreen(t, term.Lines(), `^PLAN `, `4\. Clean up`, `^BEFORE YOU START`, `Muster first edits 1 spec`, `Every pod restarts\. Do not run kops update`, toStart)
 	term.Type(clusterName + "\n")
 	term.Expect(aboutAWorkload)
-	wantOnScreen(t, term.Lines(), `^Stopped in step 7`, `Muster has put back`, `^Deployment shop/reports`, `not\s+found`, `^  retry `, `^  ignore `, `^  stop `, aboutAWorkload)
+	wantOnScreen(t, term.Lines(), `^Stopped in step 7`, `^Deployment shop/reports +3 of 3`, `not\s+found`, `^  retry `, `^  ignore `, `^  stop `, aboutAWorkload)
 	if screen := strings.Join(term.Lines(), "\n"); strings.Count(screen, "registry.example.com") != 1 {
 		t.Errorf("the reason is not on the screen once:\n%s", screen)
 	}
@@ -129,7 +129,7 @@ func TestEachAnswerAboutAWorkloadThatCannotStart(t *testing.T) {
 	term.Answer(aboutAWorkload, "retry")
 	term.Answer(aboutAWorkload, "stop")
 	term.Expect(whichCommand)
-	wantInOrder(t, term.String(), "This is not urgent", "without it muster migrate", "--ignore-pod 'shop/reports-")
+	wantInOrder(t, term.String(), "This is not urgent", "without it muster migrate", "--ignore-pod shop/deployment/reports")
 
 	term.Type("migrate\n")
 	term.Expect(`^Continue\?`)
