@@ -23,7 +23,7 @@ type Admission struct {
 	QuotaIsFull bool
 	// Denied is the error of a request that the user may not make, so that a part of the answer is unknown.
 	Denied error
-	// Unsupported is the error of a webhook that refuses all dry runs.
+	// Unsupported is the error of a webhook that refuses all dry runs, or that cannot judge the copy of a running pod.
 	Unsupported error
 }
 
@@ -98,7 +98,7 @@ func (r *Reader) dryRun(ctx context.Context, p *corev1.Pod, user string) (Admiss
 		return Admission{}, nil
 	case IsDenied(err):
 		return Admission{Denied: err}, nil
-	case strings.Contains(err.Error(), "does not support dry run"):
+	case refusesDryRuns.MatchString(err.Error()), isMutatedTwice(p, err):
 		return Admission{Unsupported: err}, nil
 	case IsFullQuota(err.Error()):
 		return Admission{QuotaIsFull: true}, nil
@@ -109,6 +109,15 @@ func (r *Reader) dryRun(ctx context.Context, p *corev1.Pod, user string) (Admiss
 	}
 
 	return Admission{}, fmt.Errorf("try a pod in namespace %s: %w", p.Namespace, err)
+}
+
+// refusesDryRuns matches the API server's words for a webhook with side effects, and a webhook's own.
+var refusesDryRuns = regexp.MustCompile(`does not support dry run|denied the request: (.*\s)?(?i:dry[ -]?runs?)([\s:.,]|$)`)
+
+// isMutatedTwice reports whether a webhook has added something to the copy of a running pod that it had added to that pod before.
+func isMutatedTwice(p *corev1.Pod, err error) bool {
+	isCopy := p.GenerateName == ""
+	return isCopy && apierrors.IsInvalid(err) && strings.Contains(err.Error(), "Duplicate value")
 }
 
 // IsRefusal reports whether the API server has judged a request, and would refuse it again.
