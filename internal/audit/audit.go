@@ -161,6 +161,11 @@ func (r *Report) addFinding(id, subject, format string, args ...any) *Finding {
 	return &r.Findings[len(r.Findings)-1]
 }
 
+// ListCommand returns the command that prints all findings, also those that [Abridge] omits.
+func (r Report) ListCommand() shell.Line {
+	return r.shell.Muster("audit cluster").Add("--fail-on blocker -o json")
+}
+
 // UnacceptedFindings returns the findings of at least the given severity that are not accepted.
 func (r Report) UnacceptedFindings(least Severity) []Finding {
 	return slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool {

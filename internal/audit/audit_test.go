@@ -204,6 +204,11 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU760": {withRun(RunInspection{BarePods: []PodName{{"shop", "debug"}}}), gossiping},
 		"MU761": {withRun(RunInspection{ZonalVolumes: []ZonalVolume{{Claim: "shop/data", Zone: "a", Group: workers}}}), gossiping},
 		"MU762": {withRun(RunInspection{NodeSettings: []NodeSetting{{Kind: NodeLabel, Group: workers, Key: "team", Value: "shop"}}}), gossiping},
+		"MU763": {withProblem(DataOnNode), gossiping},
+		"MU764": {withProblem(NextPodRefused), gossiping},
+		"MU765": {withProblem(PodIsAwaited), gossiping},
+		"MU766": {withProblem(MoveIsSlow), gossiping},
+		"MU767": {withProblem(MoveIsStuck), gossiping},
 		"MU330": {both(gossiping, withFields(t, tolerantCoreDNS)), gossiping},
 		"MU605": {func(in *Input) { in.Spec.DNSControllerGossip = &cluster.GossipConfig{} }, none},
 		"MU606": {func(in *Input) { in.Spec.Terraform = true }, none},
@@ -222,6 +227,10 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU608": {both(gossiping, func(in *Input) { in.Spec.Cloud, in.Spec.API.LoadBalancer = cluster.Hetzner, nil }),
 			both(gossiping, func(in *Input) { in.Spec.Cloud = cluster.Hetzner })},
 	}
+}
+
+func withProblem(id string) func(*Input) {
+	return withRun(RunInspection{Workloads: []WorkloadProblem{{ID: id, Workload: "shop/statefulset/ledger", Text: "it has a problem"}}})
 }
 
 func withBoot(b BootChain) func(*Input) { return func(in *Input) { in.Inspection.Boot = b } }

@@ -40,7 +40,7 @@ func (f Finding) IsBlocker() bool {
 // IsForTheOperatorToJudge reports whether a finding is about a harm that the upgrade does, and that only the operator can judge. The
 // migration works either way.
 func (f Finding) IsForTheOperatorToJudge() bool {
-	return slices.Contains([]string{keyAccessLost, volumeOnNode, harmfulDrift, harmfulOwn}, f.ID)
+	return slices.Contains([]string{keyAccessLost, volumeOnNode, DataOnNode, NextPodRefused, harmfulDrift, harmfulOwn}, f.ID)
 }
 
 // CanBeAccepted reports whether an acceptance lets a migration start despite the finding. It must not put a node at risk, or keep
@@ -58,7 +58,11 @@ func (r Report) Blockers() []Finding {
 func (r Report) Verdict() string {
 	blockers := map[[2]string]bool{} // those that differ only in their subject count once
 	for _, f := range r.Blockers() {
-		blockers[[2]string{f.ID, f.Observed}] = true
+		key := [2]string{f.ID, f.Observed}
+		if f.IsAboutOneWorkload() {
+			key[1] = f.Subject
+		}
+		blockers[key] = true
 	}
 	count := humanize.Count(len(blockers), "blocker")
 	const why = " kOps 1.37 does not support gossip."

@@ -32,6 +32,10 @@ type Budget struct {
 	Manager string
 	// Allowed is true if it has the annotation [AllowBlockedDrain].
 	Allowed bool
+	// Surges is true if it requires all its pods, and each of them can get a successor before its eviction. WhyNoSurge is why that is not
+	// so for the pods of a Deployment.
+	Surges     bool
+	WhyNoSurge string
 }
 
 func (b Budget) String() string { return b.Namespace + "/" + b.Name }
@@ -55,7 +59,7 @@ func (b Budget) permanentBlockReason() string {
 		return "it has neither minAvailable nor maxUnavailable"
 	case b.Expected == 0:
 		return "it has " + b.Setting + ", which needs pods that a workload controller manages"
-	case b.Desired >= b.Expected:
+	case b.Desired >= b.Expected && !b.Surges:
 		return fmt.Sprintf("with %s it requires %d of %d pods", b.Setting, b.Desired, b.Expected)
 	}
 	return ""
@@ -75,8 +79,12 @@ func checkDisruptionBudgets(in Input, r *Report) {
 			delegated = append(delegated, name)
 		case why != "" && b.Manager != "": // operators of databases and storage relax theirs once a node is cordoned
 			delegated = append(delegated, name+" (managed by "+b.Manager+")")
+		case b.Surges && b.Healthy >= b.Desired:
 		case why != "":
 			f = r.addFinding("MU710", b.String(), "PodDisruptionBudget %s never allows an eviction: %s", name, why)
+			if b.WhyNoSurge != "" {
+				f.Observed += ". The Deployment cannot start another pod first: " + b.WhyNoSurge
+			}
 			f.Next = fmt.Sprintf("add a replica, or relax the budget: %s. If you or a controller will move its pods during the drain: %s",
 				edit, in.Shell().Kubectl("-n %s annotate %s %s=true", b.Namespace, "pdb/"+b.Name, AllowBlockedDrain))
 		case b.Current:

@@ -168,8 +168,3 @@ func describeVolume(v cloud.EtcdVolume) string {
 	}
 	return fmt.Sprintf("%s (%s, %s)", v.ID, v.Name, state)
 }
-
-// Summaries returns the [Finding.Summary] of each finding, one to a line.
-func Summaries(findings []Finding, clusterName string) string {
-	return strings.Join(lists.Map(findings, func(f Finding) string { return f.Summary(clusterName) }), "\n  ")
-}

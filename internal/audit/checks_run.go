@@ -2,6 +2,7 @@ package audit
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -19,6 +20,9 @@ type RunInspection struct {
 	Budgets     []Budget
 	NodeVolumes []NodeVolume
 	Webhooks    []Webhook
+	Workloads   []WorkloadProblem
+	// PodRanges has spec.podCIDR of the Nodes.
+	PodRanges []netip.Prefix
 
 	BarePods     []PodName
 	NodeSettings []NodeSetting
@@ -51,7 +55,7 @@ func checkRunPreconditions(in Input, r *Report) {
 	for _, check := range []func(Input, *Report){
 		checkEtcdControl, checkEtcdVolumes, checkEtcdBackups, checkDisruptionBudgets, checkNodeVolumes, checkFreeSubnetAddresses, checkSuspendedProcesses,
 		checkGroupSettings, checkProbePods, checkClusterValidation, checkCordonedGroups, reportManuallyReplacedGroups, reportSkippedRunChecks,
-		checkWebhooks, checkTerminationProtection, checkBarePods, checkNodeSettings, checkZonalVolumes,
+		checkWebhooks, checkTerminationProtection, checkBarePods, checkNodeSettings, checkZonalVolumes, checkApplications, checkPodRanges,
 	} {
 		check(in, r)
 	}

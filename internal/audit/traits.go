@@ -18,12 +18,16 @@ const (
 	partOfMigration
 	// aboutPods findings say what a migration may do to the operator's pods.
 	aboutPods
+	// aboutOneWorkload findings have a workload as their subject, and are shown together in a table.
+	aboutOneWorkload
+	// numerous findings may be there once for each application, so screens show only the first.
+	numerous
 )
 
 // IsAboutPods reports whether the finding says what a migration may do to the operator's pods. Its observation is a whole sentence.
 func (f Finding) IsAboutPods() bool { return f.has(aboutPods) }
 
-// has reports whether the finding's rule has a trait.
+// has reports whether the finding's rule has any of some traits.
 func (f Finding) has(t traits) bool {
 	rule, _ := RuleOf(f.ID)
 	return rule.traits&t != 0

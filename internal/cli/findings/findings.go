@@ -11,20 +11,23 @@ import (
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-// PrintBlockers says for each blocker of a report what was seen and what to do.
+// PrintBlockers says for each blocker of a report what was seen and what to do. It leaves some to [PrintApplications].
 func PrintBlockers(w io.Writer, width int, r audit.Report) {
-	for i, f := range groupSimilar(r.Cluster, r.Blockers()) {
+	shown, omitted := audit.Abridge(withoutApplications(r.Blockers()))
+	for i, f := range groupSimilar(r.Cluster, shown) {
 		if i == 0 {
 			fmt.Fprintln(w, "\nBLOCKERS")
 		}
 		console.PrintAdvice(w, width, f.ID, f.describe(), "fix: "+f.Next)
 	}
+	printOmitted(w, width, r, omitted)
 	printNote(w, width, r.MissingKopsNote(r.Blockers()))
 }
 
 // PrintWarnings lists some of a report's findings that are not blockers, with their severities and fixes.
 func PrintWarnings(w io.Writer, width int, r audit.Report, warnings []audit.Finding) {
-	grouped, severityWidth := groupSimilar(r.Cluster, warnings), 0
+	shown, omitted := audit.Abridge(withoutApplications(warnings))
+	grouped, severityWidth := groupSimilar(r.Cluster, shown), 0
 	for _, f := range grouped {
 		severityWidth = max(severityWidth, len(f.Severity))
 	}
@@ -41,6 +44,7 @@ func PrintWarnings(w io.Writer, width int, r audit.Report, warnings []audit.Find
 		}
 		console.PrintAdvice(w, width, fmt.Sprintf("%s  %-*s", f.ID, severityWidth, f.Severity), paragraphs...)
 	}
+	printOmitted(w, width, r, omitted)
 	if r.MissingKopsNote(r.Blockers()) == "" {
 		printNote(w, width, r.MissingKopsNote(warnings))
 	}

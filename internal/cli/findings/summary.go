@@ -34,7 +34,7 @@ func severityForPods(f audit.Finding) audit.Severity {
 
 // Summarize returns the summaries of some of a report's warnings.
 func Summarize(r audit.Report, warnings []audit.Finding) (all []Summary) {
-	for _, f := range groupSimilar(r.Cluster, warnings) {
+	for _, f := range groupSimilar(r.Cluster, withoutApplications(warnings)) {
 		i := slices.IndexFunc(all, func(s Summary) bool { return s.ID == f.ID })
 		switch lead, cannotBeUndone := summaryLeads[f.ID]; {
 		case i >= 0: // findings are sorted by severity
@@ -47,5 +47,23 @@ func Summarize(r audit.Report, warnings []audit.Finding) (all []Summary) {
 			all = append(all, Summary{f.ID, f.Severity, humanize.Capitalize(f.Title) + ": " + f.String()})
 		}
 	}
+	return append(all, summarizeApplications(warnings)...)
+}
+
+// summarizeApplications returns a summary for each ID in the table of applications. Each of them foresees a stop.
+func summarizeApplications(warnings []audit.Finding) (all []Summary) {
+	var workloads []string
+	for i, f := range warnings {
+		if !f.IsAboutOneWorkload() {
+			continue
+		}
+
+		workloads = append(workloads, f.Subject)
+		if isLastOfID(warnings, i) {
+			all = append(all, Summary{f.ID, audit.High, humanize.Capitalize(f.Title) + ": " + humanize.FirstFew(workloads, ", ")})
+			workloads = nil
+		}
+	}
+
 	return all
 }

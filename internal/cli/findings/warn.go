@@ -18,7 +18,8 @@ func Warn(w io.Writer, v verdict.Verdict) {
 		}
 		return
 	}
-	for _, f := range r.Findings {
+	shown, _ := audit.Abridge(r.Findings) // the verdict below counts all
+	for _, f := range shown {
 		if f.IsBlocker() && f.ID != audit.NoLoadBalancer || f.ID == "MU506" && r.DropsHosts(f.Subject) {
 			console.Warnf(w, "%s: %s (%s); see %s", f.Subject, f.Title, f.Observed, ExplainCommand(f))
 		}

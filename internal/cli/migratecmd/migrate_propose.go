@@ -102,6 +102,7 @@ func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) 
 	if p.listsSteps {
 		d.printSteps(w, width)
 	}
+	findings.PrintApplications(w, width, p.verdict.Report)
 	findings.PrintWarnings(w, width, p.verdict.Report, p.verdict.Warnings())
 	screen.printOmitted(w)
 	fmt.Fprintln(w)

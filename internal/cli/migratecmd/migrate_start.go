@@ -149,7 +149,7 @@ func kopsToStart(with kops.Release, last string) []wantedKops {
 
 // check returns the audit's verdict on whether the migration that the flags describe can start.
 func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict.Verdict, err error) {
-	o := verdict.Options{API: m.api(ctx), Accepted: m.accepted, Reader: m.reader()}
+	o := verdict.Options{API: m.api(ctx), Accepted: m.accepted, Reader: m.reader(), Workloads: m.flags.ForWorkloads()}
 	o.NoProbes = o.API.Transport != nil // a simulated cluster is not on the network
 	if m.flags.KopsBefore == "" {
 		o.FindKops = verdict.InstalledKops(ctx)
@@ -192,6 +192,7 @@ func (m *migration) refuse(v verdict.Verdict) error {
 	for _, what := range v.Unread {
 		console.PrintAdvice(m.s.Out, m.s.Width(), "unknown", what)
 	}
+	findings.PrintApplications(m.s.Out, m.s.Width(), v.Report)
 	ofPods := slices.DeleteFunc(v.Warnings(), func(f audit.Finding) bool { return !f.IsAboutPods() }) // to be fixed in the same go
 	findings.PrintWarnings(m.s.Out, m.s.Width(), v.Report, ofPods)
 	fmt.Fprintln(m.s.Out)

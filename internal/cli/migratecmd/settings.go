@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/release"
 	"github.com/muster-dev/muster/internal/migrate/engine/probesource"
+	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
@@ -55,7 +56,7 @@ func (x *settings) addExecutorFlags(cmd *cobra.Command) {
 	f.DurationVar(&x.MinReady, "min-ready", 10*time.Second, "how long a new node, and the cluster, must pass validation before the next node is drained")
 	f.DurationVar(&x.PostDrainDelay, "post-drain-delay", 5*time.Second, "pause between draining a node and terminating its instance")
 	f.StringSliceVar(&x.IgnorePods, runstate.IgnorePodFlag, nil, "`pods` that validation ignores, and that are evicted even if they cannot run elsewhere: NAMESPACE/KIND/NAME for those of one workload, such as shop/statefulset/db, or NAMESPACE/NAME, in which * matches any text")
-	f.DurationVar(&x.DrainTimeout, "drain-timeout", 15*time.Minute, "how long draining one node may take, including its pods' grace periods, and how long an evicted pod may take to come back; then the run stops")
+	f.DurationVar(&x.DrainTimeout, "drain-timeout", workloads.DefaultDrainTimeout, "how long draining one node may take, including its pods' grace periods, and how long an evicted pod may take to come back; then the run stops")
 	f.DurationVar(&x.ApplyTimeout, "apply-timeout", 2*time.Hour, "how long to wait for you to apply a step; then the run stops (plans via terraform)")
 	f.StringVar(&x.ProbeImage, "probe-image", "", "container `image` with muster as its entry point, to probe the API from workers (default: no probes from workers)")
 	f.DurationVar(&x.ProbeInterval, "probe-interval", probesource.DefaultInterval, "pause between two probes of an API address; 20 are sent before the first change")

@@ -26,7 +26,7 @@ func TestOnlyAPermissionThat16d3eb5DidNotNeedCountsAsDenied(t *testing.T) {
 		l.denied = read
 		c, err := observe.ReadStore(t.Context(), l.store, "lyra.k8s.local")
 		if err == nil {
-			err = errors.Join(c.Observe(t.Context(), l), workloads.Inspect(t.Context(), c, l))
+			err = errors.Join(c.Observe(t.Context(), l), workloads.Inspect(t.Context(), c, l, l.options))
 		}
 		if err != nil {
 			t.Fatal(err)

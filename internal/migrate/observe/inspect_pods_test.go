@@ -30,7 +30,7 @@ func (l *liveCluster) inspected(t *testing.T, provider cloud.Provider) audit.Inp
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(c.Observe(t.Context(), provider), workloads.Inspect(t.Context(), c, l)); err != nil {
+	if err := errors.Join(c.Observe(t.Context(), provider), workloads.Inspect(t.Context(), c, l, l.options)); err != nil {
 		t.Fatal(err)
 	}
 

@@ -44,6 +44,8 @@ type liveCluster struct {
 	denied  string // the collection that cannot be listed
 
 	persistentVolumes []corev1.PersistentVolume
+	options           workloads.Options
+	ownersAPI
 }
 
 func newLiveCluster(t *testing.T, edit ...string) *liveCluster {
@@ -92,7 +94,7 @@ func (l *liveCluster) wantReport(t *testing.T, to cluster.DNSMode, subjects []st
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(c.Observe(t.Context(), l), workloads.Inspect(t.Context(), c, l)); err != nil {
+	if err := errors.Join(c.Observe(t.Context(), l), workloads.Inspect(t.Context(), c, l, l.options)); err != nil {
 		t.Fatal(err)
 	}
 	var lines []string

@@ -6,14 +6,18 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/observe/access"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
+	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/shell"
@@ -65,8 +69,8 @@ func (r *Runner) checkUpgrade(ctx context.Context) error {
 
 	const cannotStart = "the migration cannot start, and nothing was changed: "
 	if len(r.upgrade.Blockers) > 0 {
-		lines := lists.Map(r.upgrade.Blockers, func(f audit.Finding) string { return f.Summary(r.request.Shell.Name) })
-		return r.refuse(&BlockedError{&reconcile.RefusedError{Why: cannotStart + strings.Join(lines, "\n  ")}, *r.verdict})
+		why := cannotStart + audit.Summaries(r.upgrade.Blockers, r.request.Shell.Name)
+		return r.refuse(&BlockedError{&reconcile.RefusedError{Why: why}, *r.verdict})
 	}
 
 	if len(r.upgrade.Denied) > 0 && !r.request.DryRun { // which may have other credentials than the run
@@ -121,12 +125,23 @@ func (r *Runner) setUpgrade() {
 
 func (r *Runner) reader() shell.Target { return r.request.Reader(r.request.Shell) }
 
+// ForWorkloads returns the options that decide whether a workload would stop a run.
+func (o Options) ForWorkloads() workloads.Options {
+	ignores := func(p *corev1.Pod) bool {
+		_, workload := health.OwnersOf(p)
+		return replace.Options{IgnorePods: o.IgnorePods}.Ignores(workload, p.Name)
+	}
+
+	return workloads.Options{DrainTimeout: o.DrainTimeout, Ignores: ignores}
+}
+
 // verdictOptions asks for the verdict on the plan as it is.
 func (r *Runner) verdictOptions(ctx context.Context) verdict.Options {
 	p := r.config.Plan.Plan
 	ask := verdict.Options{
 		Ask: p.Problem.Options(), Contexts: verdict.NoContext, NoProbes: true, Reader: r.reader(), Accepted: r.acceptances(),
-		Find: func(context.Context, plan.Problem) (plan.Plan, error) { return p, nil },
+		Find:      func(context.Context, plan.Problem) (plan.Plan, error) { return p, nil },
+		Workloads: r.request.ForWorkloads(),
 	}
 
 	if r.apiWorks {

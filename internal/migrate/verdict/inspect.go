@@ -46,7 +46,7 @@ func inspect(ctx context.Context, seen *observe.Cluster, o Options) (in audit.In
 	var found *audit.Workloads
 	if api.Verified && api.Err == nil {
 		o.Reader.Kubeconfig, o.Reader.Context = api.Config.Kubeconfig, api.Config.Context
-		found, err = inspectWithAPI(ctx, seen, api.Config)
+		found, err = inspectWithAPI(ctx, seen, api.Config, o.Workloads)
 	} else {
 		err = seen.Inspect(ctx, nil)
 	}
@@ -144,14 +144,21 @@ func checkOpens(config kube.Config) error {
 	return err
 }
 
-func inspectWithAPI(ctx context.Context, seen *observe.Cluster, config kube.Config) (*audit.Workloads, error) {
+func inspectWithAPI(ctx context.Context, seen *observe.Cluster, config kube.Config, o workloads.Options) (*audit.Workloads, error) {
 	client, err := kube.Open(config)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
+
+	api, done, err := workloads.Connect(client)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+
 	seen.InspectNodes(ctx, client)
-	if err := workloads.Inspect(ctx, seen, client); err != nil {
+	if err := workloads.Inspect(ctx, seen, api, o); err != nil {
 		return nil, err
 	}
 	return readWorkloads(ctx, client, seen.Spec), nil

@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/preflight"
+	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -37,6 +38,8 @@ type Options struct {
 	// FindKops, if set, gives Reader.KopsBinary for a version of kOps; see [InstalledKops].
 	FindKops func(version string) string
 	Accepted []audit.Acceptance
+	// Workloads are the flags of the run that decide whether a workload would stop it.
+	Workloads workloads.Options
 	// NoProbes skips the DNS lookups and TLS handshakes from this machine.
 	NoProbes bool
 	// Preview, if set, has kOps check a plan against which nothing else is known. A run does that itself.

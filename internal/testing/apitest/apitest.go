@@ -48,6 +48,21 @@ type ControlPlane struct {
 // if that is nil.
 func Start(t *testing.T, cluster string, ca *testca.Authority) *ControlPlane {
 	t.Helper()
+
+	// There are no controllers to create accounts and to remove the taint of a new node.
+	return start(t, cluster, ca, "ServiceAccount,TaintNodesByCondition", "disruption-controller,node-lifecycle-controller")
+}
+
+// StartWithWorkloads is [Start] with the controllers that create pods, and with all of Kubernetes's default admission of pods.
+func StartWithWorkloads(t *testing.T, cluster string) *ControlPlane {
+	t.Helper()
+
+	return start(t, cluster, nil, "TaintNodesByCondition", "deployment-controller,replicaset-controller,statefulset-controller,job-controller,"+
+		"disruption-controller,resourcequota-controller,serviceaccount-controller")
+}
+
+func start(t *testing.T, cluster string, ca *testca.Authority, disabledPlugins, controllers string) *ControlPlane {
+	t.Helper()
 	etcdBinary, apiServer, controllerManager := fixture.Env(t, "ETCD"), fixture.Env(t, "KUBE_APISERVER"), fixture.Env(t, "KUBE_CONTROLLER_MANAGER")
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
@@ -72,8 +87,7 @@ func Start(t *testing.T, cluster string, ca *testca.Authority) *ControlPlane {
 		"--tls-cert-file="+file(testca.Cert), "--tls-private-key-file="+file(testca.Key), "--cert-dir="+file("certs"),
 		"--service-account-issuer=https://"+server, "--service-account-key-file="+file("accounts.key"), "--service-account-signing-key-file="+file("accounts.key"),
 		"--token-auth-file="+file("tokens"), "--client-ca-file="+file(testca.CA), "--authorization-mode=RBAC",
-		// There are no controllers to create accounts and to remove the taint of a new node.
-		"--disable-admission-plugins=ServiceAccount,TaintNodesByCondition")
+		"--disable-admission-plugins="+disabledPlugins)
 	config, err := clientcmd.BuildConfigFromFlags("", c.Admin)
 	if err != nil {
 		t.Fatal(err)
@@ -86,7 +100,7 @@ func Start(t *testing.T, cluster string, ca *testca.Authority) *ControlPlane {
 		t.Fatal(err)
 	}
 	c.awaitReady(t)
-	Run(t, controllerManager, "--kubeconfig="+c.Admin, "--controllers=disruption-controller,node-lifecycle-controller",
+	Run(t, controllerManager, "--kubeconfig="+c.Admin, "--controllers="+controllers,
 		"--leader-elect=false", "--secure-port=0", "--node-monitor-grace-period=2m")
 	c.prepare(t)
 	return c

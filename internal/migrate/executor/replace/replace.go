@@ -56,8 +56,8 @@ func (o Options) IgnoresPod(namespace, name string) bool {
 	})
 }
 
-// ignores reports whether one of [Options.IgnorePods] matches a pod or its workload. A kind may be written in any case.
-func (o Options) ignores(workload health.Ref, pod string) bool {
+// Ignores reports whether one of [Options.IgnorePods] matches a pod or its workload. A kind may be written in any case.
+func (o Options) Ignores(workload health.Ref, pod string) bool {
 	for _, pattern := range o.IgnorePods {
 		if matches, _ := path.Match(strings.ToLower(pattern), workload.Pattern()); matches {
 			return true

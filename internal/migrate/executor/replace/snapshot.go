@@ -146,7 +146,7 @@ func podFailure(p *corev1.Pod) (roll.Failure, bool) {
 // cannot work on a control-plane node without gossip.
 func (c *rollCluster) isIgnoredPod(p *corev1.Pod) bool {
 	_, of := health.OwnersOf(p)
-	return health.IsDNSController(p) || c.ignores(of, p.Name)
+	return health.IsDNSController(p) || c.Ignores(of, p.Name)
 }
 
 // addGroups adds the control-plane groups, and the worker groups that the operator does not replace manually.

@@ -50,6 +50,12 @@ func (j Job) reads() []Use {
 		{Purpose: "find the ConfigMaps that depend on gossip or on a Classic Load Balancer", Rules: []Rule{
 			allow("get list", core, "configmaps"),
 		}},
+		{Purpose: "find the workloads that would stop a drain", Rules: []Rule{
+			allow("get", apps, "deployments statefulsets"),
+			allow("get", "batch", "jobs"),
+			allow("list", "batch", "cronjobs"),
+			allow("list", core, "persistentvolumeclaims"),
+		}},
 		{Purpose: "read the version of kops-controller", Rules: []Rule{
 			allow("get", apps, "daemonsets").in(kubeSystem).named("kops-controller"),
 		}},

@@ -24,7 +24,8 @@ type indexedBudget struct {
 	object   policyv1.PodDisruptionBudget
 	selector labels.Selector
 	summary  audit.Budget
-	refuses  bool
+	// held are the pods whose eviction it would refuse.
+	held []*corev1.Pod
 }
 
 func (x budgetIndex) add(b policyv1.PodDisruptionBudget) {
@@ -84,7 +85,7 @@ func (x budgetIndex) recordPod(p *corev1.Pod, role cluster.Role) {
 	case b.allowsEviction(p):
 		return
 	}
-	b.refuses = true
+	b.held = append(b.held, withoutManagedFields(p))
 	b.summary.OnWorkers = b.summary.OnWorkers || role == cluster.RoleNode
 	b.summary.Manager = cmp.Or(b.summary.Manager, customOwner(p.OwnerReferences))
 }
@@ -116,7 +117,7 @@ func (x budgetIndex) keepsOneOf(p *corev1.Pod) bool {
 func (x budgetIndex) blockingBudgets() (all []audit.Budget) {
 	for _, namespace := range slices.Sorted(maps.Keys(x)) {
 		for _, b := range x[namespace] {
-			if b.refuses {
+			if len(b.held) > 0 {
 				all = append(all, b.summary)
 			}
 		}

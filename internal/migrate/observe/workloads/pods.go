@@ -9,10 +9,27 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
-// isBare reports whether nothing would create the pod again. The kubelet ends the name of a static pod with that of its node.
+// isBare reports whether nothing would create the pod again.
 func isBare(p *corev1.Pod) bool {
 	owner, _ := health.OwnersOf(p)
-	isStatic := health.IsStatic(p) || p.Namespace == metav1.NamespaceSystem && strings.HasSuffix(p.Name, "-"+p.Spec.NodeName)
 
-	return owner == health.Ref{} && health.IsLive(p) && !isStatic && !health.IsMusters(p)
+	return owner == health.Ref{} && health.IsLive(p) && !isStatic(p) && !health.IsMusters(p)
+}
+
+// isApplication reports whether a pod is the operator's. kOps's add-ons have checks of their own, and an update writes them anew.
+func isApplication(p *corev1.Pod) bool {
+	return p.Labels["kops.k8s.io/managed-by"] != "kops" && !isStatic(p) && !health.IsMusters(p)
+}
+
+// isStatic also knows a static pod by its name, which the kubelet ends with that of its node.
+func isStatic(p *corev1.Pod) bool {
+	return health.IsStatic(p) || p.Namespace == metav1.NamespaceSystem && strings.HasSuffix(p.Name, "-"+p.Spec.NodeName)
+}
+
+// withoutManagedFields returns a shallow copy of a pod without what takes most of its memory.
+func withoutManagedFields(p *corev1.Pod) *corev1.Pod {
+	kept := *p
+	kept.ManagedFields = nil
+
+	return &kept
 }

@@ -27,7 +27,7 @@ type Webhooks struct {
 }
 
 // ReadWebhooks checks the admission webhooks, and nothing else. It calls readSpec only if there is one that could be a risk.
-func ReadWebhooks(ctx context.Context, api API, readSpec func(context.Context) (*observe.Cluster, error)) (Webhooks, error) {
+func ReadWebhooks(ctx context.Context, api Getter, readSpec func(context.Context) (*observe.Cluster, error)) (Webhooks, error) {
 	x, err := readWebhookIndex(ctx, api)
 	if err != nil || len(x.Configurations) == 0 {
 		return Webhooks{Skipped: x.skipped}, err
@@ -89,7 +89,7 @@ type webhookIndex struct {
 }
 
 // readWebhookIndex reads all but the pods. After an error or a denial, the index is empty.
-func readWebhookIndex(ctx context.Context, api API) (*webhookIndex, error) {
+func readWebhookIndex(ctx context.Context, api Getter) (*webhookIndex, error) {
 	x := &webhookIndex{}
 	err := x.read(ctx, api)
 	switch {
@@ -102,7 +102,7 @@ func readWebhookIndex(ctx context.Context, api API) (*webhookIndex, error) {
 	return x, nil
 }
 
-func (x *webhookIndex) read(ctx context.Context, api API) error {
+func (x *webhookIndex) read(ctx context.Context, api Getter) error {
 	for _, kind := range []string{webhooks.Mutating, webhooks.Validating} {
 		err := eachObject(ctx, api, "/apis/admissionregistration.k8s.io/v1/"+kind+"s", func(c webhooks.Configuration) {
 			if slices.ContainsFunc(c.Webhooks, webhooks.Webhook.CanDeadlock) {
@@ -132,7 +132,7 @@ func (x *webhookIndex) read(ctx context.Context, api API) error {
 }
 
 // readNamespaces makes do with kube-system if it may not list them.
-func (x *webhookIndex) readNamespaces(ctx context.Context, api API) error {
+func (x *webhookIndex) readNamespaces(ctx context.Context, api Getter) error {
 	x.Namespaces = map[string]map[string]string{}
 	add := func(n metav1.PartialObjectMetadata) { x.Namespaces[n.Name] = n.Labels }
 	if err := eachObject(ctx, api, "/api/v1/namespaces", add); !isDenied(err) {

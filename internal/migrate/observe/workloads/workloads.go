@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"net/url"
 	"path"
 	"slices"
@@ -26,85 +27,119 @@ import (
 // maxPageBytes bounds one page of a list.
 const maxPageBytes = 32 << 20
 
-// API is a cluster's API server.
-type API interface {
-	// Get decodes the JSON at a path into answer. limit is in bytes.
-	Get(ctx context.Context, path string, query url.Values, limit int64, answer any) error
-}
-
 // Inspect reads into c what the upgrade checks need, including the cluster's PodDisruptionBudgets, PersistentVolumes, Nodes and pods.
-func Inspect(ctx context.Context, c *observe.Cluster, api observe.API) error {
+// api may be nil.
+func Inspect(ctx context.Context, c *observe.Cluster, api API, o Options) error {
 	if err := c.Inspect(ctx, api); err != nil || api == nil || c.Cloud == nil || !c.Audit().NeedsMigration() {
 		return err
 	}
-	reading, cancel := context.WithTimeout(ctx, observe.InspectTimeout)
-	defer cancel()
-	if err := readWorkloads(reading, c, api); err != nil {
+
+	x, err := readIndexes(ctx, c, api, o)
+	if err != nil {
 		c.AddInspectionGap(audit.GapBudgets, humanize.Line(err.Error()))
+		return ctx.Err()
 	}
+
+	fullQuota, skipped := x.applications.askAboutNextPods(ctx, api)
+	if skipped != "" {
+		c.AddSkippedCheck(audit.GapNextPods, skipped)
+	}
+	x.budgets.judgeSurges(ctx, api, x.room, fullQuota)
+
+	run := &c.Inspection.Run
+	run.Health, run.PodRanges, run.Budgets, run.Workloads = &x.status, x.nodes.podRanges(), x.budgets.blockingBudgets(), x.applications.found()
+	run.BarePods, run.NodeSettings, run.NodeVolumes, run.ZonalVolumes = x.bare, x.settings.settings(), x.volumes.found, x.volumes.zonal
+
 	return ctx.Err()
 }
 
-func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) error {
-	nodes := nodesByInstance{}
-	if err := eachObject(ctx, api, "/api/v1/nodes", nodes.add); err != nil {
-		return err
+// indexes keep what each check needs of the pods, which are listed only once.
+type indexes struct {
+	nodes nodesByInstance
+	// groups has the instance group of each Node that is an instance of the cluster.
+	groups map[string]cluster.Group
+	status audit.Health
+	bare   []audit.PodName
+
+	applications *applicationIndex
+	budgets      budgetIndex
+	hooks        *webhookIndex
+	room         *roomIndex
+	settings     *settingIndex
+	volumes      *volumeIndex
+}
+
+// readIndexes fails without the Nodes or the pods. It records in c what else it cannot read, and what it finds of the webhooks.
+func readIndexes(ctx context.Context, c *observe.Cluster, api API, o Options) (x *indexes, err error) {
+	ctx, cancel := context.WithTimeout(ctx, observe.InspectTimeout)
+	defer cancel()
+
+	x = &indexes{nodes: nodesByInstance{}, budgets: budgetIndex{}, applications: newApplicationIndex(o)}
+	if err := eachObject(ctx, api, "/api/v1/nodes", x.nodes.add); err != nil {
+		return nil, err
 	}
-	status := &audit.Health{}
-	groups, err := validateNodes(c, nodes, status)
+	x.groups, err = validateNodes(c, x.nodes, &x.status)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	budgets, volumes := budgetIndex{}, newVolumeIndex(nodes, groups, c.Cloud)
-	if err := eachObject(ctx, api, "/apis/policy/v1/poddisruptionbudgets", budgets.add); err != nil {
+
+	if err := eachObject(ctx, api, "/apis/policy/v1/poddisruptionbudgets", x.budgets.add); err != nil {
 		c.AddInspectionGap("PodDisruptionBudgets", humanize.Line(err.Error()))
 	}
-	hooks, err := readWebhookIndex(ctx, api)
+	x.hooks, err = readWebhookIndex(ctx, api)
 	if err != nil {
 		c.AddInspectionGap(audit.GapWebhooks, humanize.Line(err.Error()))
 	}
 
-	settings := newSettingIndex(nodes, groups, c.Features)
-	var bare []audit.PodName
-	err = eachObject(ctx, api, "/api/v1/pods", func(pod corev1.Pod) {
-		p := &pod
-		if health.IsTrial(p) {
-			return
-		}
-
-		volumes.recordPod(p)
-		g, onInstance := groups[p.Spec.NodeName]
-		hooks.recordPod(p, g.Role, budgets)
-		settings.recordPod(p)
-		if onInstance && isBare(p) {
-			bare = append(bare, audit.PodName{Namespace: p.Namespace, Name: p.Name})
-		}
-		if f, fails := podFailure(p, onInstance); fails {
-			status.Failures = append(status.Failures, f)
-		}
-		if onInstance && !g.RollingUpdate.Manual && g.Role != cluster.RoleAPIServer && health.IsEvictable(p) {
-			budgets.recordPod(p, g.Role)
-		}
-	})
-	if err != nil {
-		return err
+	x.volumes = newVolumeIndex(x.nodes, x.groups, c.Cloud)
+	x.settings = newSettingIndex(x.nodes, x.groups, c.Features)
+	x.room = newRoomIndex(x.nodes, x.groups, c.Inspection.Run.Capacity)
+	if err := eachObject(ctx, api, "/api/v1/pods", func(p corev1.Pod) { x.recordPod(&p) }); err != nil {
+		return nil, err
 	}
 
-	judged := hooks.judge(c)
+	judged := x.hooks.judge(c)
 	c.Inspection.Run.Webhooks = judged.Found
 	if judged.Skipped != "" {
 		c.AddSkippedCheck(audit.GapWebhooks, judged.Skipped)
 	}
 
-	err = eachObject(ctx, api, "/api/v1/persistentvolumes", volumes.add)
+	err = eachObject(ctx, api, "/api/v1/persistentvolumes", x.volumes.add)
 	if isDenied(err) {
 		c.AddDeniedRead("PersistentVolumes", humanize.Line(err.Error())+"; allow the kubeconfig's user to list persistentvolumes; "+access.Advice)
 	} else if err != nil {
 		c.AddInspectionGap("PersistentVolumes", humanize.Line(err.Error()))
 	}
-	c.Inspection.Run.Health, c.Inspection.Run.Budgets, c.Inspection.Run.NodeVolumes = status, budgets.blockingBudgets(), volumes.found
-	c.Inspection.Run.BarePods, c.Inspection.Run.NodeSettings, c.Inspection.Run.ZonalVolumes = bare, settings.settings(), volumes.zonal
-	return nil
+
+	return x, nil
+}
+
+func (x *indexes) recordPod(p *corev1.Pod) {
+	if health.IsTrial(p) {
+		return
+	}
+
+	g, onInstance := x.groups[p.Spec.NodeName]
+	x.applications.recordPod(p, g)
+	x.hooks.recordPod(p, g.Role, x.budgets)
+	x.room.recordPod(p)
+	x.settings.recordPod(p)
+	x.volumes.recordPod(p)
+
+	if onInstance && isBare(p) {
+		x.bare = append(x.bare, audit.PodName{Namespace: p.Namespace, Name: p.Name})
+	}
+	if f, fails := podFailure(p, onInstance); fails {
+		x.status.Failures = append(x.status.Failures, f)
+	}
+	if isDrained(g) && health.IsEvictable(p) {
+		x.budgets.recordPod(p, g.Role)
+	}
+}
+
+// isDrained reports whether Muster itself drains the nodes of a group. That of a Node which is no instance of the cluster is zero.
+func isDrained(g cluster.Group) bool {
+	return g.Name != "" && !g.RollingUpdate.Manual && g.Role != cluster.RoleAPIServer
 }
 
 // podFailure returns why a pod fails validation. Like a run, it ignores dns-controller and terminated instances' pods.
@@ -139,10 +174,25 @@ type nodesByInstance map[string][]*corev1.Node
 
 func (x nodesByInstance) add(summary nodeSummary) {
 	meta := metav1.ObjectMeta{Name: summary.Metadata.Name, Labels: summary.Metadata.Labels, ManagedFields: summary.Metadata.ManagedFields}
-	n := &corev1.Node{ObjectMeta: meta, Spec: summary.Spec, Status: corev1.NodeStatus{Conditions: summary.Status.Conditions}}
+	status := corev1.NodeStatus{Allocatable: summary.Status.Allocatable, Conditions: summary.Status.Conditions}
+	n := &corev1.Node{ObjectMeta: meta, Spec: summary.Spec, Status: status}
 	for _, key := range []string{n.Name, path.Base(n.Spec.ProviderID)} {
 		x[key] = append(x[key], n)
 	}
+}
+
+// podRanges returns spec.podCIDR of each Node that has one.
+func (x nodesByInstance) podRanges() (ranges []netip.Prefix) {
+	for _, nodes := range x {
+		for _, n := range nodes {
+			if own, err := netip.ParsePrefix(n.Spec.PodCIDR); err == nil {
+				ranges = append(ranges, own)
+			}
+		}
+	}
+	slices.SortFunc(ranges, netip.Prefix.Compare)
+
+	return slices.Compact(ranges)
 }
 
 // lookup returns the Node of an instance; nil if it has not registered.
@@ -191,11 +241,14 @@ type nodeSummary struct {
 		ManagedFields []metav1.ManagedFieldsEntry
 	}
 	Spec   corev1.NodeSpec
-	Status struct{ Conditions []corev1.NodeCondition }
+	Status struct {
+		Allocatable corev1.ResourceList
+		Conditions  []corev1.NodeCondition
+	}
 }
 
 // eachObject visits the objects of a collection, a page at a time.
-func eachObject[T any](ctx context.Context, api API, collection string, visit func(T)) error {
+func eachObject[T any](ctx context.Context, api Getter, collection string, visit func(T)) error {
 	for query := (url.Values{"limit": {"500"}}); ; {
 		var page struct {
 			Metadata struct{ Continue string }

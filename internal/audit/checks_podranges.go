@@ -1,0 +1,80 @@
+package audit
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/shell"
+)
+
+// checkPodRanges reports a cluster in which a new worker would get no range for its pods. The range of an old worker is free only after
+// its termination, which a surge puts off until the new one is ready.
+func checkPodRanges(in Input, r *Report) {
+	capacity := in.Inspection.Run.Capacity
+	whole, isUsed := in.podCIDR()
+	if capacity == nil || !isUsed {
+		return
+	}
+
+	taken, bits := 0, 0
+	for _, own := range in.Inspection.Run.PodRanges {
+		if whole.Contains(own.Addr()) {
+			taken, bits = taken+1, max(bits, own.Bits())
+		}
+	}
+	if taken == 0 || bits < whole.Bits() || taken < 1<<(bits-whole.Bits()) {
+		return // a single free range is enough, since each termination frees another
+	}
+
+	var fixes []shell.Line
+	for _, group := range slices.Sorted(maps.Keys(capacity.Surge)) {
+		if capacity.Surge[group] > 0 && in.hasLivingInstances(group) {
+			fixes = append(fixes, in.noSurgeCommand(group))
+		}
+	}
+	if len(fixes) == 0 {
+		return
+	}
+
+	f := r.addFinding("MU711", "spec.podCIDR", "spec.podCIDR %s has %d ranges of /%d, and Nodes have all of them, so a new worker would get no addresses for its pods", whole, taken, bits)
+	f.Next = "remove a node, or replace the workers without a surge: " + shell.Chain(fixes...).String()
+}
+
+func (in Input) hasLivingInstances(group string) bool {
+	for _, g := range in.Cloud.Groups {
+		if g.Name == group {
+			return len(g.Living()) > 0
+		}
+	}
+
+	return false
+}
+
+// podCIDR returns the IPv4 network that is divided among the Nodes; false if the pods get their addresses in another way, as with Calico
+// and the VPC's own addresses (v1.36.2:pkg/model/components/kubecontrollermanager.go and cilium.go).
+func (in Input) podCIDR() (netip.Prefix, bool) {
+	spec := in.Manifest.Spec.Cluster
+	ipam := spec.At("networking", "cilium", "ipam").Text()
+	isCiliumByNode := in.Spec.Networking == "cilium" && (ipam == "" || ipam == "kubernetes")
+	if !isCiliumByNode && !slices.Contains([]string{"canal", "flannel", "kindnet", "kopeio", "kubenet", "kuberouter"}, in.Spec.Networking) {
+		return netip.Prefix{}, false
+	}
+
+	for _, path := range [][]string{{"kubeControllerManager", "clusterCIDR"}, {"podCIDR"}, {"networking", "podCIDR"}} {
+		if whole, err := netip.ParsePrefix(spec.At(path...).Text()); err == nil {
+			return whole.Masked(), whole.Addr().Is4()
+		}
+	}
+
+	// The default is the upper half of nonMasqueradeCIDR (v1.36.2:upup/pkg/fi/cloudup/populate_cluster_spec.go, assignSubnets).
+	outer := in.Spec.NonMasqueradeCIDR.Masked()
+	if !outer.Addr().Is4() || outer.IsSingleIP() {
+		return netip.Prefix{}, false
+	}
+
+	address := outer.Addr().As4()
+	address[outer.Bits()/8] |= 0x80 >> (outer.Bits() % 8)
+
+	return netip.PrefixFrom(netip.AddrFrom4(address), outer.Bits()+1), true
+}

@@ -1,0 +1,63 @@
+package workloads
+
+import (
+	"context"
+	"net/url"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
+	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
+)
+
+// DefaultDrainTimeout is the default of --drain-timeout.
+const DefaultDrainTimeout = 15 * time.Minute
+
+// Options are the flags of a run that decide whether a workload stops it.
+type Options struct {
+	// DrainTimeout is --drain-timeout. Default: [DefaultDrainTimeout].
+	DrainTimeout time.Duration
+	// Ignores reports whether --ignore-pod matches a pod, which then need not come back. Default: it matches none.
+	Ignores func(*corev1.Pod) bool
+}
+
+// A Getter reads from a cluster's API server.
+type Getter interface {
+	// Get decodes the JSON at a path into answer. limit is in bytes.
+	Get(ctx context.Context, path string, query url.Values, limit int64, answer any) error
+}
+
+// API is a cluster's API server. Its methods are those of [kube.Client] and [nextpod.Reader].
+type API interface {
+	observe.API
+	IsAllowed(context.Context, kube.Access) (bool, error)
+
+	Admit(context.Context, *corev1.Pod) (nextpod.Admission, error)
+	CronJobs(context.Context) ([]nextpod.CronJob, error)
+	Namespace(ctx context.Context, name string) (nextpod.Namespace, error)
+	Owner(context.Context, health.Ref) (nextpod.Owner, error)
+}
+
+// Connect returns the API of a client. It makes no request. The caller calls done.
+func Connect(client *kube.Client) (_ API, done func(), _ error) {
+	// A rate limit would cost most of a minute for 1,000 workloads. [concurrentWorkloads] limits the load instead.
+	config := rest.CopyConfig(client.Rest)
+	config.QPS, config.WarningHandler = -1, rest.NoWarnings{}
+
+	typedClient, err := typed.New(config)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	api := struct {
+		*kube.Client
+		*nextpod.Reader
+	}{client, nextpod.NewReader(typedClient)}
+
+	return api, func() { typed.CloseIdleConnections(typedClient) }, nil
+}
