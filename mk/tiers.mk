@@ -77,13 +77,13 @@ release-suite: ## run the scenarios of a release that have not passed on this pr
 commit-results: ## commit the results of both, and have README install that commit; PARTIAL=1 accepts passes from before a fix
 	@go run ./test/suite commit $(if $(PARTIAL),partial)
 
-bench: build $(if $(call in,test/bench),moto) $(if $(call in,test/cluster),moto kubernetes kops bin/muster-1bef375)
+bench: build $(if $(call in,test/bench),moto) $(if $(call in,test/cluster),moto kubernetes kops bin/muster-1bef375 bin/muster-a9bfe0d)
 bench: $(if $(call in,test/peers),kubernetes kops-programs bin/optimized/protokube) #> the benchmarks of each figures.md (root, a quiet machine)
 	$(if $(filter-out test/e2e,$(or $(IN),all)),$(PROGRAMS) $(TIER) -full -v -tag bench $(filter-out ./test/e2e,$(FOLDERS)) -- -p 1 -parallel 3 -timeout 1h | $(FIGURES))
 	$(if $(RUN),,$(if $(call in,test/e2e),$(MAKE) test-e2e SCHEDULES=inBench))
 
 # A released muster, as the peer of a benchmark.
-bin/muster-1bef375:
+bin/muster-1bef375 bin/muster-a9bfe0d:
 	source=$$(mktemp -d) && git archive $(@:bin/muster-%=%) | tar -x -C $$source && \
 	  go -C $$source build $(GOFLAGS_BUILD) -o $(CURDIR)/$@ ./cmd/muster && rm -r $$source
 

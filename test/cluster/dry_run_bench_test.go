@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
@@ -39,20 +40,20 @@ func TestBenchDryRun(t *testing.T) {
 	s.stopNodes() // they would compete for the emulator
 
 	aws.isDistant.Store(true)
-	s.compareDryRuns(aws, "untouched", 0)
+	s.compareDryRuns(aws, dryRunPeer, "untouched", 0)
 
 	s.call("autoscaling UpdateAutoScalingGroup AutoScalingGroupName=" + workerGroup + ".prod.k8s.local MaxSize=9")
 	const rule = "GroupId={security-group/api-elb.prod.k8s.local} IpProtocol=tcp FromPort=443 ToPort=443 CidrIp="
 	s.call("ec2 RevokeSecurityGroupIngress " + rule + "0.0.0.0/0")
 	s.call("ec2 AuthorizeSecurityGroupIngress " + rule + "198.51.100.0/24")
-	s.compareDryRuns(aws, "two_edits", 4)
+	s.compareDryRuns(aws, dryRunPeer, "two_edits", 4)
 }
 
 // compareDryRuns runs both binaries in turns, and prints their times. Each has to exit with code.
-func (s *setup) compareDryRuns(aws *distantAWS, name string, code int) {
+func (s *setup) compareDryRuns(aws *distantAWS, peer, name string, code int) {
 	times := map[string][]float64{}
 	for range dryRunRounds {
-		for _, binary := range []string{dryRunPeer, "muster"} {
+		for _, binary := range []string{peer, "muster"} {
 			aws.calls.Store(0)
 			took := s.timeDryRun(binary, code)
 			times[binary] = append(times[binary], took.Seconds())
@@ -62,8 +63,8 @@ func (s *setup) compareDryRuns(aws *distantAWS, name string, code int) {
 
 	median := func(binary string) float64 { return slices.Sorted(slices.Values(times[binary]))[dryRunRounds/2] }
 	fmt.Printf("bench dry_run_%s %.1f s\n", name, median("muster"))
-	fmt.Printf("bench dry_run_%s_peer %.1f s\n", name, median(dryRunPeer))
-	fmt.Printf("bench dry_run_%s_ratio %.2f ratio\n", name, median("muster")/median(dryRunPeer))
+	fmt.Printf("bench dry_run_%s_peer %.1f s\n", name, median(peer))
+	fmt.Printf("bench dry_run_%s_ratio %.2f ratio\n", name, median("muster")/median(peer))
 }
 
 func (s *setup) timeDryRun(binary string, code int) time.Duration {
@@ -77,6 +78,9 @@ func (s *setup) timeDryRun(binary string, code int) time.Duration {
 	hasTriedFixes := strings.Contains(string(out), "edit cluster") && strings.Contains(string(out), "edit instancegroup")
 	if cmd.ProcessState.ExitCode() != code || hasTriedFixes != (code != 0) {
 		s.Fatalf("%s ends with %v, want the exit code %d, and a fix for each edit\n%s", binary, err, code, out)
+	}
+	if strings.Contains(string(out), audit.GapNextPods) || strings.Contains(string(out), "APPLICATIONS") {
+		s.Fatalf("%s has not tried all workloads, or names a healthy one\n%s", binary, out)
 	}
 	return took
 }
