@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,88 +16,194 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/muster-dev/muster/internal/testing/ptytest"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
-// The applications of testdata/applications.yaml, by their label app.
+// Some of the applications in testdata, by their label app.
 const (
-	retiredImage  = "retired-image"
-	labeledByHand = "labeled-by-hand"
-	noController  = "no-controller"
-	healthy       = "healthy"
+	retiredImage     = "retired-image"
+	tolerant         = "tolerant"
+	noController     = "no-controller"
+	backup           = "backup"
+	leaderAndStandby = "leader-and-standby"
 )
 
-// deployments has the number of pods of those applications that are Deployments.
-var deployments = map[string]int{retiredImage: 2, labeledByHand: 2, healthy: 2}
+// applications has the number of ready pods that each lasting application has before and after the migration.
+var applications = map[string]int{
+	retiredImage: 2, "labeled-by-hand": 2, "healthy": 2, leaderAndStandby: 1,
+	"raised-security": 1, "no-account": 1, "no-configmap": 1, "no-secret": 2, "latest-tag": 1, "pull-always": 1, tolerant: 1,
+}
+
+// stopFirst has the applications whose pod has to stop before its successor starts. All others always have all their pods.
+var stopFirst = []string{leaderAndStandby, "no-account", "pull-always", tolerant}
 
 const (
 	workloadQuestion = `\[retry/ignore/stop\]$`
 	// exitStopped is muster's exit code for a run that has stopped.
 	exitStopped = 1
-	// maxPodAbsence is how long a pod whose image the registry refuses may be missing. Muster's deadlines are all longer.
+	// maxPodAbsence is how long a pod of [stopFirst] may be missing. Muster's deadlines are all longer.
 	maxPodAbsence = 3 * time.Minute
+	// backupOverlap is how long the Job goes on working on a cordoned node, after the other applications are fixed.
+	backupOverlap  = time.Minute
+	sampleInterval = 250 * time.Millisecond
 )
 
 // migrateOldApplications migrates a cluster with applications that run today, and cannot start on a new worker.
 func migrateOldApplications(c *cluster) {
 	laptop := c.newDesk("laptop")
-	laptop.installOldApplications()
-	samples := c.sampleApplications()
+	first := laptop.installOldApplications()
+	restoreImages := c.withholdImages()
+	kept, samples := c.fragilePods(), c.sampleApplications()
 
 	var lastScreen string
 	m := c.measure("migrate", func() {
 		term := laptop.migrate()
 		laptop.keepEachChange(term, "default/"+noController, "team=shop")
+		term.Expect(`Step \d+ of \d+`)
+		laptop.damageApplications()
 
-		laptop.expectStopAtRetiredImage(term)
-		term.Type("retry\n")
-		laptop.expectStopAtRetiredImage(term)
+		laptop.expectStop("question", term, kept)
+		answerForEachWorkload(term, "retry")
+		laptop.expectStop("question-after-retry", term, kept)
 		term.Type("stop\n")
 		term.WantExit(exitStopped)
 		c.wantWords("the stop", afterLastAnswer(term), "--ignore-pod")
+		c.wantPodsAsTheyWere(kept)
 		c.wantApplicationsPutBack()
 
-		laptop.paste("kubectl set image deployment/" + retiredImage + " web=registry.test/web:1.0")
-		laptop.paste("kubectl rollout status deployment/" + retiredImage + " --timeout=3m")
+		restoreImages()
+		laptop.fixApplications()
+		c.finishBackupDuringDrain(first)
 		lastScreen = laptop.answerToTheEnd(laptop.migrate(), laptop.wantWorkloadsCompared)
 	})
 	c.wantUndisturbed(m, c.controlPlaneNodes, len(c.workerImages))
 	c.wantApplicationsStayedUp(samples)
+	c.wantNoTemporaryPods()
+	laptop.paste("kubectl wait job/" + backup + " --for=condition=Complete --timeout=10s")
 
 	givenUp := "went on without Pod default/" + noController
 	c.wantWords("the last screen", lastScreen, givenUp)
 	c.wantWords("the report", c.output(muster, "report", "cluster"), givenUp)
-	c.must(c.checkReadyPods(deployments))
+	c.must(c.checkReadyPods(applications))
 	c.wantMigrated()
 }
 
-func (d desk) installOldApplications() {
-	for _, node := range d.running(worker) {
+// installOldApplications returns the worker that Muster replaces first. It has a pod of each fragile application, the Job, and the
+// leader of the pair.
+func (d desk) installOldApplications() (first *vpc.Instance) {
+	workers := d.running(worker)
+	slices.SortFunc(workers, func(a, b *vpc.Instance) int { return strings.Compare(a.ID, b.ID) })
+	first = workers[0]
+
+	fragile, err := filepath.Abs("testdata/fragile-applications.yaml")
+	d.must(err)
+	d.paste("kubectl label node " + first.ID + " team=shop")
+	d.paste("kubectl apply --filename " + fragile)
+	d.await("the fragile applications", 3*time.Minute, func() error {
+		want := maps.Clone(applications)
+		maps.DeleteFunc(want, func(app string, _ int) bool { return !isFragile(app) || app == retiredImage })
+		want[backup] = 1
+		return d.checkReadyPods(want)
+	})
+
+	for _, node := range workers {
 		d.shell(node, "ctr --namespace k8s.io images tag registry.test/node-probe:1.0 registry.test/retired:1.0")
-		d.paste("kubectl label node " + node.ID + " team=shop")
+		d.paste("kubectl label --overwrite node " + node.ID + " team=shop")
 	}
 	d.deploy("testdata/applications.yaml")
+	d.electLeaders(first)
 
-	all := maps.Clone(deployments)
+	all := maps.Clone(applications)
 	all[noController] = 1
 	d.await("the applications", 3*time.Minute, func() error { return d.checkReadyPods(all) })
+	return first
 }
 
-// expectStopAtRetiredImage waits for the question about that application, and checks what it says and how it leaves the cluster.
-func (d desk) expectStopAtRetiredImage(term *ptytest.Session) {
-	d.logf("muster asks: %s", term.Expect(workloadQuestion))
+// electLeaders does the work of a lease for the pair. The first leader is the pod on some node. The other pod takes over when the
+// leader is deleted.
+func (c *cluster) electLeaders(first *vpc.Instance) {
+	const elected = `{"status": {"conditions": [{"type": "example.com/leader", "status": "True"}]}}`
 
-	lines := term.Lines()
-	screen := strings.Join(lines[max(0, len(lines)-ptytest.Rows):], "\n")
-	d.wantWords("the question", screen, "Deployment default/"+retiredImage, "registry.test/retired:1.0", "not found")
-	d.wantApplicationsPutBack()
+	c.background(func(ctx context.Context) error {
+		for leader := types.UID(""); ctx.Err() == nil; time.Sleep(time.Second) {
+			pods, err := c.listPods(ctx, "app="+leaderAndStandby)
+			if err != nil {
+				continue // the node probes measure the API
+			}
+
+			candidates := slices.DeleteFunc(pods, func(pod corev1.Pod) bool {
+				isRunning := pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodRunning
+				return !isRunning || leader == "" && pod.Spec.NodeName != first.ID
+			})
+			hasLeader := slices.ContainsFunc(candidates, func(pod corev1.Pod) bool { return pod.UID == leader })
+			if hasLeader || len(candidates) == 0 {
+				continue
+			}
+
+			pod := candidates[0]
+			_, err = c.kube.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.StrategicMergePatchType, []byte(elected), metav1.PatchOptions{}, "status")
+			if err == nil {
+				leader = pod.UID
+				c.logf("%s on %s is the leader", pod.Name, pod.Spec.NodeName)
+			}
+		}
+		return nil
+	})
 }
 
-// wantApplicationsPutBack checks that each Deployment has all its pods, and that every worker takes new ones.
+// finishBackupDuringDrain lets the Job finish when its node has been cordoned for [backupOverlap].
+func (c *cluster) finishBackupDuringDrain(node *vpc.Instance) {
+	c.background(func(ctx context.Context) error {
+		for cordonedFor := time.Duration(0); cordonedFor < backupOverlap; time.Sleep(time.Second) {
+			if ctx.Err() != nil {
+				return nil
+			}
+			if n, err := c.kube.CoreV1().Nodes().Get(ctx, node.ID, metav1.GetOptions{}); err == nil && n.Spec.Unschedulable {
+				cordonedFor += time.Second
+			}
+		}
+
+		c.logf("the Job may finish")
+		if out, err := node.Run(ctx, "touch", "/run/backup/finish"); err != nil {
+			c.Errorf("let the Job finish: %v\n%s", err, out)
+		}
+		<-ctx.Done()
+		return nil
+	})
+}
+
+// expectStop waits for the question about the fragile applications, and checks when it comes, what it says and how it leaves the cluster.
+func (c *cluster) expectStop(figure string, term *ptytest.Session, kept []corev1.Pod) {
+	took := c.awaitWorkloadQuestion(term, kept)
+	c.figure(figure, "%.0fs", took.Seconds())
+	if took > maxTimeToQuestion {
+		c.Errorf("the question came %.0f s after the drain's start, want at most %v", took.Seconds(), maxTimeToQuestion)
+	}
+
+	screen := term.String()
+	stop := screen[max(0, strings.LastIndex(screen, "Stopped in step")):]
+	c.logf("after %.0f s of the drain, the terminal shows:\n%s", took.Seconds(), stop)
+	c.wantOnlyFragileNamed(stop)
+	c.wantPodsAsTheyWere(kept)
+	c.wantApplicationsPutBack()
+	c.wantNoTemporaryPods()
+}
+
+// answerForEachWorkload answers the question that is open, and those about the other fragile applications.
+func answerForEachWorkload(term *ptytest.Session, answer string) {
+	term.Type(answer + "\n")
+	for range len(fragileApplications) - 1 {
+		term.Answer(workloadQuestion, answer)
+	}
+}
+
+// wantApplicationsPutBack checks that each application has all its pods, and that every worker takes new ones.
 func (c *cluster) wantApplicationsPutBack() {
 	c.Helper()
-	if err := c.checkReadyPods(deployments); err != nil {
+	if err := c.checkReadyPods(applications); err != nil {
 		c.Errorf("the run has stopped, but: %v", err)
 	}
 
@@ -123,21 +230,35 @@ func (d desk) wantWorkloadsCompared(screen string) {
 	d.validateIfAsked(screen)
 }
 
-// countReadyPods returns how many pods of each application in the default namespace are ready, and not being deleted.
+// listPods returns the pods of all namespaces that match a label selector.
+func (c *cluster) listPods(ctx context.Context, selector string) ([]corev1.Pod, error) {
+	pods, err := c.kube.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{LabelSelector: selector})
+	if err != nil {
+		return nil, err
+	}
+	return pods.Items, nil
+}
+
+// isReadyPod reports whether a pod is ready, and not being deleted.
+func isReadyPod(pod corev1.Pod) bool {
+	for _, condition := range pod.Status.Conditions {
+		if condition.Type == corev1.PodReady {
+			return condition.Status == corev1.ConditionTrue && pod.DeletionTimestamp == nil
+		}
+	}
+	return false
+}
+
+// countReadyPods returns how many pods of each application are ready.
 func (c *cluster) countReadyPods(ctx context.Context) (map[string]int, error) {
-	pods, err := c.kube.CoreV1().Pods(metav1.NamespaceDefault).List(ctx, metav1.ListOptions{})
+	pods, err := c.listPods(ctx, "app")
 	if err != nil {
 		return nil, err
 	}
 
 	ready := map[string]int{}
-	for _, pod := range pods.Items {
-		for _, condition := range pod.Status.Conditions {
-			isReady := condition.Type == corev1.PodReady && condition.Status == corev1.ConditionTrue
-			if isReady && pod.DeletionTimestamp == nil {
-				ready[pod.Labels["app"]]++
-			}
-		}
+	for _, pod := range pods {
+		ready[pod.Labels["app"]] += count(isReadyPod(pod))
 	}
 
 	return ready, nil
@@ -172,7 +293,7 @@ func (c *cluster) sampleApplications() func() []podSample {
 	var samples []podSample
 
 	c.background(func(ctx context.Context) error {
-		for ; ctx.Err() == nil; time.Sleep(250 * time.Millisecond) {
+		for ; ctx.Err() == nil; time.Sleep(sampleInterval) {
 			ready, err := c.countReadyPods(ctx)
 			if err != nil {
 				continue // the node probes measure the API
@@ -192,7 +313,7 @@ func (c *cluster) sampleApplications() func() []podSample {
 	}
 }
 
-// wantApplicationsStayedUp checks that no Deployment was ever without a ready pod, or lacked one for long.
+// wantApplicationsStayedUp checks that only the applications of [stopFirst] ever lacked a ready pod, and none for long.
 func (c *cluster) wantApplicationsStayedUp(sampled func() []podSample) {
 	samples := sampled()
 	c.figure("pod-samples", "%d", len(samples))
@@ -200,23 +321,23 @@ func (c *cluster) wantApplicationsStayedUp(sampled func() []podSample) {
 		c.Fatal("the applications were not sampled")
 	}
 
-	for _, app := range slices.Sorted(maps.Keys(deployments)) {
+	for _, app := range slices.Sorted(maps.Keys(applications)) {
 		fewest, complete := samples[0], samples[0]
 		var longestAbsence time.Duration
 		for _, s := range samples {
 			if s.ready[app] < fewest.ready[app] {
 				fewest = s
 			}
-			if s.ready[app] >= deployments[app] {
+			if s.ready[app] >= applications[app] {
 				complete = s
 			}
 			longestAbsence = max(longestAbsence, s.at.Sub(complete.at))
 		}
 
-		c.figure(app+".fewest-pods", "%d/%d", fewest.ready[app], deployments[app])
+		c.figure(app+".fewest-pods", "%d/%d", fewest.ready[app], applications[app])
 		c.figure(app+".longest-absence", "%.0fs", longestAbsence.Seconds())
-		if fewest.ready[app] == 0 {
-			c.Errorf("%s had no ready pod at %s", app, c.clock(fewest.at))
+		if fewest.ready[app] < applications[app] && !slices.Contains(stopFirst, app) {
+			c.Errorf("%s had %d of %d ready pods at %s", app, fewest.ready[app], applications[app], c.clock(fewest.at))
 		}
 		if longestAbsence > maxPodAbsence {
 			c.Errorf("%s lacked a pod for %.0f s, want at most %v", app, longestAbsence.Seconds(), maxPodAbsence)

@@ -18,7 +18,8 @@
 //
 // Outside AWS, the cloud is a mock whose servers package servers boots. The cloud controller manager and the CSI driver are fakes there.
 //
-// With E2E_LOGS=DIRECTORY, each node's journal and pod logs are kept there, and the report of each migration.
+// With E2E_LOGS=DIRECTORY, each node's journal and pod logs are kept there, the report of each migration, and the screen of
+// each muster migrate.
 //
 // With E2E_ETCD=DIRECTORY, the real etcd-manager runs instead of the fake, on AWS. The directory has static binaries that are named after
 // the tags of kOps's images: etcd-manager-v3.0.20260512, etcd-manager-v3.0.20260707, etcd-v3.6.11 and etcd-v3.6.12; for kOps 1.37
@@ -48,9 +49,11 @@
 //     migrate-elsewhere has a Ctrl-C during the canary, and continues on another machine.
 //   - then-1.37: migrate, and the upgrade to kOps 1.37 by the command on its last screen. guide-1.37 is guide and that upgrade.
 //   - direct-1.37: migrate with --to-kops 1.37. Its variants start from hybrid, roll back as default does, use Terraform, or are a sweep.
-//   - applications: a pod without a controller and a label that was set by hand are named before step 1. A Deployment whose image has
-//     left the registry stops the run with both its pods, also after a retry. After kubectl set image, the same command finishes. No
-//     Deployment is ever without a ready pod.
+//   - applications: a pod without a controller and a label that was set by hand are named before step 1. The next pods of eight
+//     applications lack an image, a ConfigMap, a Secret, a ServiceAccount or admission. Within three minutes of the drain's start one
+//     stop names them all, also after a retry, and their pods are as they were. After the fixes, the same command finishes. A Job that
+//     would not run again completes on its cordoned node, and a leader with a standby causes no question. Only StatefulSets and the
+//     Deployment that tolerates every taint may ever lack a ready pod.
 //   - webhook: a webhook fails closed for Cilium's pods. muster migrate is blocked, and migrates after the printed kubectl patch. Pods can
 //     be created within a minute of the API's return, also where the webhook still decides.
 //   - terraform-driven: OpenTofu creates the cluster; gossip to None with --terraform, and kOps's rolling update. Afterwards tofu plan
@@ -67,6 +70,7 @@
 //   - spare-volume: a copy of an etcd volume is refused before step 1, as a queued restore is, and stops the run before and after the
 //     termination of that node.
 //   - outage: Muster and then kops rolling-update replace that node.
+//   - one-replica: the workload has one pod, which needs 20 s to become ready. Muster and then kops rolling-update replace its worker.
 //   - recover: a successor breaks after the old node is gone, and the commands of docs/guides/troubleshooting.md roll back from another
 //     machine. In recover-stuck no volume attaches to any instance, until etcd-manager gives up; the rollback says what helps. recover-etcd has the real Cilium.
 //   - hybrid: gossip to hybrid, then to None. A node's containerd then runs the agent's image, as it does after blockers.

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -11,10 +12,12 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
@@ -233,5 +236,27 @@ func (d desk) migrate(flags ...string) *ptytest.Session {
 	cmd := d.command(d.home+"/bin/muster", slices.Concat([]string{"migrate", clusterName}, d.planFlags(), flags)...)
 	cmd.Env, cmd.Dir = d.env, d.home
 	d.logf("$ muster %s", strings.Join(cmd.Args[1:], " "))
-	return ptytest.Start(d.T, cmd)
+	term := ptytest.Start(d.T, cmd)
+	d.keepScreen(term)
+	return term
+}
+
+// keepScreen copies what a terminal shows to $E2E_LOGS every few seconds, if that is set. The test logs it only when the command ends.
+func (c *cluster) keepScreen(term *ptytest.Session) {
+	logs := os.Getenv("E2E_LOGS")
+	if logs == "" {
+		return
+	}
+
+	c.must(os.MkdirAll(logs, 0o755))
+	file := filepath.Join(logs, fmt.Sprintf("%s-screen-%.0fs.txt", c.scenario, time.Since(c.began).Seconds()))
+	c.background(func(ctx context.Context) error {
+		for ctx.Err() == nil {
+			time.Sleep(2 * time.Second)
+			if err := os.WriteFile(file, []byte(term.String()), 0o644); err != nil {
+				c.logf("keep the screen: %v", err)
+			}
+		}
+		return nil
+	})
 }

@@ -1,4 +1,4 @@
-# Applications that run today. Only the last one can start on a new worker. None has a PodDisruptionBudget.
+# Applications that run today, on any worker. Only the last two can start on a new one. None has a PodDisruptionBudget.
 
 # Its image has left the registry, and is only in the old workers' caches.
 apiVersion: apps/v1
@@ -48,3 +48,21 @@ spec:
       - name: web
         image: registry.test/web:1.0
         readinessProbe: {httpGet: {port: 8080}, initialDelaySeconds: 10, periodSeconds: 2, timeoutSeconds: 5}
+---
+# A healthy pair, of which only the leader is ready. The scenario elects it.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: leader-and-standby, namespace: default}
+spec:
+  replicas: 2
+  podManagementPolicy: Parallel
+  selector: {matchLabels: {app: leader-and-standby}}
+  template:
+    metadata: {labels: {app: leader-and-standby}}
+    spec:
+      readinessGates: [{conditionType: example.com/leader}]
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: leader-and-standby}}}
+      containers: [{name: web, image: "registry.test/web:1.0"}]
