@@ -98,9 +98,9 @@ func (v *view) absenceFailures() []Failure {
 }
 
 // absenceError returns the error for the workloads that waiting does not bring back; nil if there are none. A node that fails may be
-// the cause, so it is named first.
+// the cause, so it gets a second line.
 func (v *view) absenceError() *AbsenceError {
-	e, failures := &AbsenceError{}, v.nodeBlockers()
+	e := &AbsenceError{}
 	allOverdue := true
 	for _, a := range v.Absences {
 		if a.Lasting {
@@ -116,6 +116,10 @@ func (v *view) absenceError() *AbsenceError {
 	if allOverdue {
 		e.Why = "a workload has not moved within --drain-timeout: "
 	}
-	e.Why += v.describeFailures(append(failures, e.Absences[0].Failure))
+	e.Why += e.Absences[0].String()
+
+	if failures := v.nodeBlockers(); len(failures) > 0 {
+		e.Why += "\nthe cause may be that " + v.describeFailures(failures)
+	}
 	return e
 }

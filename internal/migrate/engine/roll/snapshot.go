@@ -96,6 +96,8 @@ type Node struct {
 	Cordoned, Draining bool
 	// Tainted nodes have kOps's taint for nodes that are scheduled for replacement.
 	Tainted bool
+	// Closed nodes have the taint with which pods are put back.
+	Closed bool
 }
 
 // Target is a control-plane instance as a target of the API load balancer.

@@ -16,10 +16,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -27,7 +29,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
-	"github.com/muster-dev/muster/internal/testing/kubetest"
 	"github.com/muster-dev/muster/internal/testing/workloadtest"
 )
 
@@ -248,7 +249,12 @@ func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 
 // by makes an executor send its requests to an API.
 func (a *appSetup) by(api http.RoundTripper) func(*kopsexec.Config) {
-	return func(c *kopsexec.Config) { c.Kube = kubetest.ClientBy(a.t, "", api) }
+	client, err := typed.New(&rest.Config{Host: "http://api.example.net", Transport: api, QPS: -1, ContentConfig: workloadtest.Content})
+	if err != nil {
+		a.t.Fatal(err)
+	}
+
+	return func(c *kopsexec.Config) { c.Kube = client }
 }
 
 // afterEach returns an API that calls watch after each request to another. No two calls overlap.

@@ -197,7 +197,7 @@ func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Poli
 		if n := inv.nodes[i.ID]; n != nil {
 			instance.Node = &roll.Node{
 				Name: n.Name, Problem: cmp.Or(health.NodeProblem(n), inv.podProblems[n.Name]),
-				Cordoned: n.Spec.Unschedulable, Draining: drain.IsDraining(n), Tainted: drain.IsScheduled(n),
+				Cordoned: n.Spec.Unschedulable, Draining: drain.IsDraining(n), Tainted: drain.IsScheduled(n), Closed: drain.IsClosed(n),
 			}
 		}
 		if group.ControlPlane {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -33,8 +34,9 @@ type Owner struct {
 	// Refusal is why it could not create a pod at its last attempt; empty if it does not say.
 	Refusal string
 
-	// Strategy is that of a Deployment.
+	// Strategy and MinReady are those of a Deployment.
 	Strategy Strategy
+	MinReady time.Duration
 	// InOrder is true for a StatefulSet that creates a pod only while all pods with lower ordinals are ready.
 	InOrder bool
 	// Job is that of a Job.
@@ -55,6 +57,7 @@ type Object struct {
 		Template *corev1.PodTemplateSpec
 		jobSpec
 
+		MinReadySeconds      int
 		Strategy             appsv1.DeploymentStrategy
 		UpdateStrategy       appsv1.StatefulSetUpdateStrategy
 		PodManagementPolicy  appsv1.PodManagementPolicyType
@@ -157,6 +160,7 @@ func (o Object) AsOwner(ref health.Ref) Owner {
 
 	if ref.Is("Deployment") {
 		owner.Strategy = resolveStrategy(o.Spec.Strategy, owner.Wanted)
+		owner.MinReady = time.Duration(o.Spec.MinReadySeconds) * time.Second
 	}
 	if ref.Is("StatefulSet") {
 		owner.InOrder = o.Spec.PodManagementPolicy != appsv1.ParallelPodManagement
@@ -180,7 +184,13 @@ func Ordinal(pod string) int {
 // NeedsRunningPod reports whether [Owner.NextPod] has to copy the whole of a running pod, because no template describes its successor.
 // A StatefulSet creates the pods below its partition as they were.
 func (o Owner) NeedsRunningPod(name string) bool {
-	return o.template == nil || Ordinal(name) < o.partition
+	if o.template == nil || Ordinal(name) < o.partition {
+		return true
+	}
+
+	// Istio's webhook gives a gateway its image, but leaves a trial alone.
+	hasPlaceholder := slices.ContainsFunc(o.template.Spec.Containers, func(c corev1.Container) bool { return c.Image == "auto" })
+	return hasPlaceholder && name != ""
 }
 
 // NextPod returns the pod that the owner would create today in place of a running one. It uses only that pod's name, unless

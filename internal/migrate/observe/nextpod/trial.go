@@ -33,6 +33,10 @@ func Trial(next *corev1.Pod, name string, place Place) *corev1.Pod {
 	p.Namespace, p.Name = next.Namespace, name
 	p.Labels = map[string]string{health.LabelTrial: "true", "app.kubernetes.io/managed-by": "muster"}
 
+	// A service mesh would add a proxy that really runs.
+	p.Labels["sidecar.istio.io/inject"] = "false"
+	p.Annotations = map[string]string{"linkerd.io/inject": "disabled"}
+
 	spec := &p.Spec
 	spec.RestartPolicy, spec.TerminationGracePeriodSeconds = corev1.RestartPolicyNever, new(int64(0))
 	spec.ActiveDeadlineSeconds = new(int64(trialLifetime.Seconds()))

@@ -9,6 +9,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 // ScheduledTaint is on nodes that are to be replaced, as in `kops rolling-update`
@@ -17,7 +18,7 @@ import (
 const ScheduledTaint = "kops.k8s.io/scheduled-for-update"
 
 // ClosedTaint keeps new pods off a node while evicted pods are put back on their old nodes.
-const ClosedTaint = "muster.dev/putting-pods-back"
+const ClosedTaint = runstate.ClosedTaint
 
 // IsScheduled reports whether a node has kOps's scheduled-for-update taint, which marks it for replacement.
 func IsScheduled(node *corev1.Node) bool { return hasTaint(node, ScheduledTaint) }

@@ -136,8 +136,10 @@ func adviceFor(r report) string {
 func (d *decider) noteHoldUps(workload health.Ref, reports []report) {
 	isProgressing := false
 	for _, r := range reports {
-		awaitsOtherDrain := r.move != nil && r.move.State == replaced && !d.draining[r.move.Node]
-		if r.until.IsZero() && !r.excused && !awaitsOtherDrain || r.move != nil && r.move.State == nodeless {
+		awaitsOtherDrain := r.move != nil && r.move.State == replaced && !d.draining[r.move.Node] && d.now.Sub(r.move.Entered) < d.Timeout
+		hasDeadline := !r.until.IsZero() || r.excused || awaitsOtherDrain
+		awaitsNode := r.move != nil && r.move.State == nodeless
+		if !hasDeadline || awaitsNode {
 			continue
 		}
 

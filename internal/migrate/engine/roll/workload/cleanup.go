@@ -67,9 +67,7 @@ func (w *Watch) CleanUp(ctx context.Context, c Cleanup) (_ []roll.Absence, err e
 }
 
 func (l *ledger) hasMissingPods() bool {
-	return slices.ContainsFunc(l.Entries, func(e *entry) bool {
-		return e.hasMove(state.isMissing) || e.hasMove(func(s state) bool { return s == allowed })
-	})
+	return slices.ContainsFunc(l.Entries, func(e *entry) bool { return e.hasMove(state.isAway) })
 }
 
 // bringPodsBack puts back the pods that are stuck, and waits briefly for all that are on their way. It does not wait while another
@@ -155,7 +153,7 @@ func (w *Watch) removeMarkedPods(ctx context.Context) error {
 			case p.isReleased():
 				d.reclamations = append(d.reclamations, reclamation{pod: &p})
 			case p.isTrial:
-				d.oldTrials = append(d.oldTrials, p.podID)
+				d.deletions = append(d.deletions, p.podID)
 			}
 		}
 	}

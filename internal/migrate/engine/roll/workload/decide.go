@@ -42,7 +42,8 @@ type decision struct {
 	releases     []release
 	reclamations []reclamation
 	newTrials    []*corev1.Pod
-	oldTrials    []podID
+	// deletions are the trial pods that are not needed, and the released pods whose node is gone.
+	deletions []podID
 
 	givenUp []roll.Failure
 	// notes are for the operator, who sees each only once.
@@ -147,6 +148,7 @@ func (d *decider) entryOf(workload health.Ref) *entry {
 // noteWorkload remembers how a workload is while Muster leaves it alone.
 func (d *decider) noteWorkload(workload health.Ref) {
 	up, placed, unready, unplaced := 0, 0, 0, 0
+	lacksCapacity := false
 	ownersOfReady := map[health.Ref]bool{}
 	for _, p := range d.byWorkload[workload] {
 		switch {
@@ -157,6 +159,7 @@ func (d *decider) noteWorkload(workload health.Ref) {
 			ownersOfReady[p.owner] = true
 		case p.trouble.kind == unschedulable:
 			unplaced++
+			lacksCapacity = lacksCapacity || d.now.Sub(p.created) >= doubtful // by when an autoscaler would have helped
 		default:
 			unready++
 		}
@@ -177,9 +180,13 @@ func (d *decider) noteWorkload(workload health.Ref) {
 		return
 	}
 
-	if unplaced > 0 {
+	// While a node is detached, the cluster has more room than it will keep.
+	if lacksCapacity {
 		e.Capacity = placed
+	} else if unplaced == 0 && !d.hasDetachedNodes {
+		e.Capacity = 0
 	}
+
 	e.HasStandbys = e.HasStandbys && unready > 0
 	for _, p := range d.byWorkload[workload] {
 		if ownersOfReady[p.owner] && d.standsBy(p) {
@@ -263,7 +270,7 @@ func (d *decider) listLeftovers() {
 			left.Trials = append(left.Trials, key)
 		}
 		if !p.terminating && !trials[key] {
-			d.oldTrials = append(d.oldTrials, p.podID)
+			d.deletions = append(d.deletions, p.podID)
 		}
 	}
 

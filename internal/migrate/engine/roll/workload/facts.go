@@ -16,7 +16,7 @@ type read struct {
 	kind readKind
 	// about is the owner. For a namespace or an event it has only the namespace.
 	about health.Ref
-	// pod is the name of the pod whose successor is to be admitted; empty if the owner's pods are all alike.
+	// pod is the name of the pod whose successor is to be admitted; empty for a CronJob.
 	pod string
 	// uid is the object whose latest event is wanted.
 	uid types.UID
@@ -84,10 +84,6 @@ func (d *decider) ownerFact(owner health.Ref, maxAge time.Duration) (fact, bool)
 
 // admissionFact returns whether an owner could create the successor of a pod.
 func (d *decider) admissionFact(owner health.Ref, pod string, maxAge time.Duration) (fact, bool) {
-	if owner.Is("ReplicaSet") || owner.Is("Job") {
-		pod = ""
-	}
-
 	return d.fact(read{kind: readAdmission, about: owner, pod: pod}, maxAge)
 }
 

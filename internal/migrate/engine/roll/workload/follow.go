@@ -45,18 +45,33 @@ func (d *decider) followOldPod(e *entry, m *move) bool {
 
 	p := d.inPlace(m.Pod)
 	switch {
-	case p == nil && !m.State.needsSuccessor():
+	case p == nil && !m.State.needsSuccessor() && m.RefusedAt.IsZero():
 		return false // it has finished, or somebody else has deleted it
 	case p == nil:
 		if !m.State.isMissing() {
 			m.enter(terminating, d.now)
 		}
 		return true
+	case p.workload != e.Workload:
+		return false // its owner has been deleted without it
 	case m.State == allowed && d.stopping && !p.isReleased():
 		return true // its eviction may still be on its way
 	}
 
-	n := d.nodes[m.Node]
+	// A released pod that is lost with its node must not go back. Its ReplicaSet might then delete the successor instead.
+	n, nodeExists := d.nodes[m.Node]
+	switch {
+	case p.isReleased() && !nodeExists && !p.ready:
+		d.deletions = append(d.deletions, p.podID)
+		m.enter(allowed, d.now)
+		return true
+	case p.isReleased() && !nodeExists && !d.stopping:
+		return true // the cloud may only have left the instance out of one list
+	case p.isReleased() && d.isBeyondHelp(p) && !d.stopping:
+		m.enter(allowed, d.now)
+		return true
+	}
+
 	isLeaving := !d.stopping && n.old && (n.detached || n.draining || d.draining[m.Node])
 	if !isLeaving || d.isBeyondHelp(p) {
 		m.Trial = nil
@@ -232,6 +247,12 @@ func (f *follower) hasArrived(m *move, s *observedPod) bool {
 		return s.up && f.now.Sub(s.readySince) >= afterRestart+min(s.lastRun, longest)
 	}
 
+	// A Deployment may ask for more than --min-ready before its rollout goes on.
+	if s.up && !m.State.isMissing() {
+		deployment, _ := f.ownerFact(f.Workload, settled)
+		return f.now.Sub(s.readySince) >= deployment.owner.MinReady
+	}
+
 	return s.up
 }
 
@@ -290,7 +311,7 @@ func (f *follower) writeOff() {
 		}
 
 		standsBy := m.State == starting && !s.ready && s.restarts == 0 && s.hasRunFor(f.MinReady, f.now)
-		isSurplus := s.trouble.kind == unschedulable && f.Capacity > 0 && f.proven[m.Owner]
+		isSurplus := m.State == nodeless && f.Capacity > 0 && f.proven[m.Owner]
 		if standsBy && up+open > f.Level || isSurplus && up+open > f.Capacity {
 			f.done[m] = true
 			open--

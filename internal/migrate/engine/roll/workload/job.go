@@ -43,8 +43,10 @@ func (t *turn) whyWorkIsLost(m *move, p *observedPod) (why string, _ fact, known
 		return "has an annotation that asks not to evict it", fact{}, true
 	case !p.hasOwner():
 		return "has no controller that would run it again", fact{}, true
-	case !m.Owner.Is("Job"):
+	case m.Owner.IsCustom():
 		return "it is unknown whether its " + m.Owner.Kind + " would run it again", fact{}, true
+	case !m.Owner.Is("Job"): // such as an executor of Spark, which its driver replaces
+		return "", fact{}, true
 	}
 
 	// A Job counts an evicted pod only when that has ended.

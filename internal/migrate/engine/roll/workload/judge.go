@@ -113,7 +113,8 @@ func (d *decider) findReturning() {
 
 			switch m.State {
 			case terminating, uncreated, starting, stranded:
-				if !isTroubled && !m.RunsOnce && !m.Standby {
+				isOverdue := m.State == terminating && !d.isEnding(d.pods[m.Pod])
+				if !isTroubled && !isOverdue && !m.RunsOnce && !m.Standby {
 					d.returning[e.Workload] = true
 				}
 			case nodeless:
@@ -123,6 +124,11 @@ func (d *decider) findReturning() {
 			}
 		}
 	}
+}
+
+// isEnding reports whether a pod is terminating, and has not outlasted its grace period.
+func (d *decider) isEnding(p *observedPod) bool {
+	return p != nil && p.terminating && d.now.Sub(p.graceEnds) < time.Minute
 }
 
 // othersAreReturning reports whether another workload, which this one may need, has yet to get its evicted pods back.
@@ -138,6 +144,10 @@ func (d *decider) judgeMoves(e *entry) {
 
 	progress := d.progressOf(e)
 	for _, m := range e.Moves {
+		if m.State == nodeless && progress.firstNodeless == nil { // the pod that it stood behind has been written off
+			m.enter(uncreated, d.now)
+		}
+
 		switch {
 		case m.State == released:
 			d.judgeSurge(e, m)
@@ -163,7 +173,7 @@ type progress struct {
 
 func (d *decider) progressOf(e *entry) (p progress) {
 	for _, pod := range d.byWorkload[e.Workload] {
-		p.terminates = p.terminates || pod.terminating && d.draining[pod.node]
+		p.terminates = p.terminates || d.isEnding(pod) && d.draining[pod.node]
 	}
 
 	for _, m := range e.Moves {

@@ -35,7 +35,7 @@ type entry struct {
 	Ready int `json:"ready,omitempty"`
 	// HasStandbys is true if some of its pods run without being ready, beside others that are.
 	HasStandbys bool `json:"hasStandbys,omitempty"`
-	// Capacity is how many of its pods had a node when another last had none; 0 if all have always had one.
+	// Capacity is how many of its pods fit on the cluster's nodes; 0 if all do.
 	Capacity int `json:"capacity,omitempty"`
 
 	// Moves are in the order in which they were opened.
@@ -69,6 +69,8 @@ type move struct {
 	// AfterCordon means that a surge has failed before the node was cordoned, and NoSurge that one has failed afterwards.
 	AfterCordon bool `json:"afterCordon,omitempty"`
 	NoSurge     bool `json:"noSurge,omitempty"`
+	// RefusedAt is when it last gave up its turn, because its budget had refused the eviction.
+	RefusedAt time.Time `json:"refusedAt,omitzero"`
 
 	// RunsOnce is true for a pod that may have no successor because its work is done.
 	RunsOnce bool `json:"runsOnce,omitempty"`
@@ -109,9 +111,12 @@ func (s state) isMissing() bool {
 	return slices.Contains([]state{terminating, uncreated, nodeless, starting, rebounded, stranded}, s)
 }
 
+// isAway reports whether the pod is missing, or about to be.
+func (s state) isAway() bool { return s == allowed || s.isMissing() }
+
 // needsSuccessor reports whether the move has gone far enough for a successor to be expected.
 func (s state) needsSuccessor() bool {
-	return s == released || s == replaced || s == allowed || s.isMissing()
+	return s == released || s == replaced || s.isAway()
 }
 
 // enter changes the state of a move, and begins a new wait. One successor after the other may be created and end, which is one wait.
@@ -208,7 +213,7 @@ func (l *ledger) restart() {
 	}
 
 	for _, e := range l.Entries {
-		e.Moves = slices.DeleteFunc(e.Moves, func(m *move) bool { return !m.State.isMissing() && m.State != allowed })
+		e.Moves = slices.DeleteFunc(e.Moves, func(m *move) bool { return !m.State.isAway() })
 		for _, m := range e.Moves {
 			m.Entered, m.clock = time.Time{}, clock{}
 		}

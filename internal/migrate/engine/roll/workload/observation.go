@@ -11,6 +11,9 @@ import (
 // its crashes.
 const afterRestart = time.Minute
 
+// backOffReset is how long a container has to run until the kubelet forgets its crashes.
+const backOffReset = 10 * time.Minute
+
 // An observation is all that [decide] knows of the cluster: one snapshot with its pods, the drains, and the answers to earlier reads.
 type observation struct {
 	// now is when the pods were listed.
@@ -19,7 +22,8 @@ type observation struct {
 	// drained has the old nodes that the roll has cordoned.
 	drained []string
 	// booting is true while a node is on its way.
-	booting bool
+	booting          bool
+	hasDetachedNodes bool
 
 	pods map[podID]*observedPod
 	// byWorkload has the watched pods, and workloads its keys in the order of the list.
@@ -92,6 +96,11 @@ func newObservation(c Rules, s roll.Snapshot, pods []Pod, previous *observation)
 		o.setTimes(p, previous)
 		p.up = p.ready && o.now.Sub(p.readySince) >= p.minReady(c)
 
+		hasRecovered := p.up || !p.runningSince.IsZero() && o.now.Sub(p.runningSince) >= backOffReset
+		if p.trouble.kind == crashing && hasRecovered {
+			p.trouble = trouble{}
+		}
+
 		o.pods[p.podID] = p
 		o.byNode[p.node] = append(o.byNode[p.node], p)
 		if p.isTrial {
@@ -129,6 +138,7 @@ func (o *observation) addNodes(c Rules, g roll.Group) {
 			o.booting = true
 		}
 
+		o.hasDetachedNodes = o.hasDetachedNodes || i.Outdated && i.Detached
 		if i.Node != nil && i.Outdated && i.Node.Draining {
 			o.drained = append(o.drained, i.Node.Name)
 		}

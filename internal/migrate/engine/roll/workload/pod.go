@@ -53,7 +53,9 @@ type Pod struct {
 	startup time.Duration
 
 	live, terminating bool
-	ready             bool
+	// graceEnds is when it should have ended, if it is terminating.
+	graceEnds time.Time
+	ready     bool
 	// readyChanged is when it last became ready or unready, and wasReady is true if it has ever been ready.
 	readyChanged time.Time
 	wasReady     bool
@@ -79,6 +81,9 @@ func Summarize(p *corev1.Pod) Pod {
 		live: health.IsLive(p), terminating: p.DeletionTimestamp != nil, trouble: troubleOf(p),
 	}
 	s.owner, s.workload = health.OwnersOf(p)
+	if s.terminating {
+		s.graceEnds = p.DeletionTimestamp.Time
+	}
 	s.isTrial = p.Labels[health.LabelTrial] != ""
 	s.passedTrial = s.isTrial && nextpod.HasPassed(p)
 

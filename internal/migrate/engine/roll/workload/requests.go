@@ -156,8 +156,8 @@ func (w *Watch) change(ctx context.Context, d decision) map[string]error {
 	for _, r := range d.reclamations {
 		b.do(r.pod.key(), func(ctx context.Context) error { return w.reclaim(ctx, r) })
 	}
-	for _, id := range d.oldTrials {
-		b.do(id.key(), func(ctx context.Context) error { return w.deleteTrial(ctx, id) })
+	for _, id := range d.deletions {
+		b.do(id.key(), func(ctx context.Context) error { return w.deletePod(ctx, id) })
 	}
 	for _, r := range d.releases {
 		b.do(r.pod.key(), func(ctx context.Context) error { return w.release(ctx, r) })
@@ -233,13 +233,13 @@ func (w *Watch) createTrial(ctx context.Context, trial *corev1.Pod) error {
 	return err
 }
 
-func (w *Watch) deleteTrial(ctx context.Context, id podID) error {
-	return unlessGone(w.Client.CoreV1().Pods(id.Namespace).Delete(ctx, id.Name, metav1.DeleteOptions{}))
+func (w *Watch) deletePod(ctx context.Context, id podID) error {
+	options := metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(id.UID))}
+	return unlessGone(w.Client.CoreV1().Pods(id.Namespace).Delete(ctx, id.Name, options))
 }
 
 // removePod evicts a pod that does not work. A budget may refuse that although the pod serves nobody, and then it is deleted.
 func (w *Watch) removePod(ctx context.Context, id podID) error {
-	pods := w.Client.CoreV1().Pods(id.Namespace)
 	options := metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(id.UID))}
 
 	err := w.Client.PolicyV1().Evict(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: id.Namespace, Name: id.Name}, DeleteOptions: &options})
@@ -247,15 +247,15 @@ func (w *Watch) removePod(ctx context.Context, id podID) error {
 		return unlessGone(err)
 	}
 
-	now, err := pods.Get(ctx, id.Name, metav1.GetOptions{})
+	now, err := w.Client.CoreV1().Pods(id.Namespace).Get(ctx, id.Name, metav1.GetOptions{})
 	if err != nil {
 		return unlessGone(err)
 	}
-	if p := Summarize(now); p.ready && p.trouble.kind != crashing {
+	if p := Summarize(now); p.works() {
 		return fmt.Errorf("pod %s has become ready, and its PodDisruptionBudget allows no disruption", id.key())
 	}
 
-	return unlessGone(pods.Delete(ctx, id.Name, options))
+	return w.deletePod(ctx, id)
 }
 
 // unlessGone returns the error of a request for a pod, or nil if that pod no longer exists.

@@ -13,7 +13,7 @@ import (
 
 // maySurge reports whether the successor of a Deployment's pod can start first. If known is false, the fact says why it is unknown.
 func (d *decider) maySurge(m *move, p *observedPod, deployment nextpod.Owner) (may bool, _ fact, known bool) {
-	if m.NoSurge || deployment.Strategy.MaxSurge == 0 {
+	if m.NoSurge || !m.Owner.Is("ReplicaSet") || deployment.Strategy.MaxSurge == 0 {
 		return false, fact{}, true
 	}
 
@@ -161,8 +161,7 @@ func (d *decider) awaitSuccessor(e *entry, m *move, s *observedPod, deployment n
 // mayHandOver reports whether an old pod may go although its successor only runs, and is not ready. The successor may wait for a lock that
 // the old pod holds. Only one pod goes, and only if the workload had such standbys before, or its own rollout would do the same.
 func (d *decider) mayHandOver(e *entry, m *move, s *observedPod, deployment nextpod.Owner) bool {
-	isAway := func(s state) bool { return s == allowed || s.isMissing() }
-	if !d.asked[m.Pod] || !d.ledger.FailedAt.IsZero() || e.hasMove(isAway) {
+	if !d.asked[m.Pod] || !d.ledger.FailedAt.IsZero() || e.hasMove(state.isAway) {
 		return false
 	}
 	if e.HasStandbys {
@@ -186,7 +185,9 @@ func (d *decider) reclaimUnlessMoving(p *observedPod, m *move) {
 	// The ReplicaSet then deletes a pod. It chooses one that has not started, but of two that run it might choose the old one.
 	r := reclamation{pod: &p.Pod}
 	if m != nil {
-		if s := d.inPlace(m.Successor); s != nil && !s.up && (s.restarts > 0 || !s.runningSince.IsZero()) {
+		s := d.inPlace(m.Successor)
+		isFailing := s != nil && !s.up && (s.restarts > 0 || !s.ready && !s.runningSince.IsZero())
+		if isFailing {
 			r.successor = s.podID
 		}
 	}

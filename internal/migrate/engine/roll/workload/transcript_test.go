@@ -22,13 +22,13 @@ type player struct {
 	stored  []byte
 	ledger  *ledger
 
-	seen     *observation
-	drains   []drainRequest
-	facts    map[read]fact
-	failures map[string]error
-	absences []roll.Absence
-	stopping bool
-	noted    map[string]bool
+	seen                   *observation
+	drains                 []drainRequest
+	facts                  map[read]fact
+	failures               map[string]error
+	absences               []roll.Absence
+	stopping, showsHoldUps bool
+	noted                  map[string]bool
 }
 
 func newPlayer() *player {
@@ -61,6 +61,7 @@ func TestTranscripts(t *testing.T) {
 			"refuse":  silent(func(words []string) { p.refusals[words[0]] = messages[words[1]] }),
 			"stop":    silent(func([]string) { p.stop() }),
 			"kill":    silent(func([]string) { p.kill() }),
+			"holdups": silent(func([]string) { p.showsHoldUps = true }),
 			"stored":  func(args string) (string, error) { p.stored = []byte(args); return "", nil },
 			"look":    p.look,
 			"putback": p.putBack,
@@ -155,6 +156,9 @@ func (p *player) look(after string) (string, error) {
 		say("give up %s: %s", given.Subject, given.Reason)
 	}
 	describeAbsences(d.absences, say)
+	if p.showsHoldUps {
+		say("drains whose time does not count: %v", slices.Sorted(maps.Keys(d.heldUp)))
+	}
 
 	return text.String(), nil
 }

@@ -103,7 +103,7 @@ func (d *decider) runTrial(t *trial, s trialSubject) (_ *trial, _ hindrance, isO
 	case p.terminating:
 		return d.startTrial(d.newTrial(s, t.Stage), s)
 
-	case p.trouble.kind == unschedulable && t.Stage == onNewNode && !hasNoRoom && d.nodes[s.node].detached:
+	case p.trouble.kind == unschedulable && t.Stage == onNewNode && !hasNoRoom && d.hasReplacement(s.node):
 		return d.startTrial(d.newTrial(s, onOtherNode), s)
 
 	case p.trouble.kind == unschedulable && t.Stage == onOtherNode && !hasNoRoom:
@@ -190,6 +190,17 @@ func (d *decider) newNodesForTrials() []string {
 
 	d.trialNodes = append([]string{}, slices.Sorted(maps.Values(emptiest))...)
 	return d.trialNodes
+}
+
+// hasReplacement reports whether trials run on a node that is like the one which replaces an old node.
+func (d *decider) hasReplacement(old string) bool {
+	for _, name := range d.newNodesForTrials() {
+		if d.nodes[name].pool == d.nodes[old].pool {
+			return true
+		}
+	}
+
+	return false
 }
 
 func (d *decider) noteUntried(s trialSubject, why string) {

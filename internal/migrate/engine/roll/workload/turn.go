@@ -26,7 +26,7 @@ func (d *decider) takeTurns() {
 	for _, e := range d.ledger.Entries {
 		for _, m := range e.Moves {
 			moves[m.Pod] = m
-			begun[m.Node] = begun[m.Node] || m.State == allowed || m.State.isMissing()
+			begun[m.Node] = begun[m.Node] || m.State.isAway()
 			if m.Trial != nil && !m.Troubled {
 				d.runningTrials++
 			}
@@ -99,7 +99,10 @@ func (d *decider) openMove(p *observedPod) *move {
 	}
 
 	m := &move{Pod: p.podID, Owner: p.owner, Node: p.node, State: waiting, Entered: d.now, RunsOnce: p.runsOnce}
-	m.Standby = !p.ready && !d.hasLapsed(p)
+	m.Standby = !p.ready && !p.runsOnce && !d.hasLapsed(p)
+	if p.isReleased() { // by a process whose cleanup has failed
+		m.State = reclaimed
+	}
 
 	e := d.entryOf(p.workload)
 	e.Moves = append(e.Moves, m)
@@ -118,7 +121,9 @@ func (d *decider) needsMove(p *observedPod) bool {
 	isSuccessor := !e.Known.has(p)
 	isStandby := e.HasStandbys && d.standsBy(p)
 
-	return !isSuccessor && (p.up || d.hasLapsed(p) || isStandby)
+	isAtWork := p.runsOnce && p.trouble.kind == noTrouble // or in its init containers
+
+	return !isSuccessor && (p.up || d.hasLapsed(p) || isStandby || isAtWork)
 }
 
 // A turn has what the waiting moves of one workload share during one decision.
@@ -139,12 +144,18 @@ type turn struct {
 	holders map[string]bool
 	// isRollingOut is true while a Deployment is starting the pods of another template.
 	isRollingOut bool
+	// leastRefused is the waiting move whose eviction was refused longest ago, or never; nil if none waits for its turn.
+	leastRefused *move
+	// hasYielded is true if an eviction has only just been taken back. It may still be on its way, so its turn goes to nobody yet.
+	hasYielded bool
 	// level is the workload's [entry.Level] if a pod goes out now.
 	level int
 }
 
 func (d *decider) newTurn(e *entry) *turn {
 	t := &turn{decider: d, entry: e, progress: d.progressOf(e), tried: map[health.Ref]bool{}, holders: map[string]bool{}, level: d.tally(e).working}
+
+	t.yieldRefusedTurns()
 
 	successors := map[podID]bool{}
 	for _, m := range e.Moves {
@@ -153,7 +164,7 @@ func (d *decider) newTurn(e *entry) *turn {
 		if isReleased || m.State == released {
 			t.surging++
 		}
-		if m.State == allowed || m.State.isMissing() && m.State != rebounded {
+		if m.State.isAway() && m.State != rebounded {
 			t.away, t.holders[m.Node] = append(t.away, m), true
 		}
 		if !m.Standby && (m.State.isMissing() || isReleased && m.State != replaced) {
@@ -172,6 +183,28 @@ func (d *decider) newTurn(e *entry) *turn {
 	}
 
 	return t
+}
+
+// refusalGrace is how long a pod keeps its turn although its budget refuses the eviction.
+const refusalGrace = 30 * time.Second
+
+// yieldRefusedTurns lets another pod go first if a budget refuses an eviction. A database's operator may lift the budget of the primary only
+// when a replica has moved.
+func (t *turn) yieldRefusedTurns() {
+	for _, m := range t.Moves {
+		isInLine := m.State == waiting && m.Tried && t.asked[m.Pod]
+		if isInLine && (t.leastRefused == nil || m.RefusedAt.Before(t.leastRefused.RefusedAt)) {
+			t.leastRefused = m
+		}
+	}
+
+	for _, m := range t.Moves {
+		isRefused := m.State == allowed && t.now.Sub(m.Entered) >= refusalGrace && !t.pods[m.Pod].isReleased()
+		if isRefused && t.leastRefused != nil {
+			m.RefusedAt, t.hasYielded = t.now, true
+			m.enter(waiting, t.now)
+		}
+	}
 }
 
 // needsAnothersTurn reports whether a pod would be the canary of its owner, and another node has that turn.
@@ -267,7 +300,9 @@ func (t *turn) evict(m *move, p *observedPod, owner nextpod.Owner) {
 		t.wait(m, "its node has yet to be cordoned")
 		return
 	}
-	if t.isTroubled || t.countAway(m) >= t.limit(m, owner) {
+
+	isLater := t.leastRefused != nil && m.RefusedAt.After(t.leastRefused.RefusedAt)
+	if t.isTroubled || t.hasYielded || isLater || t.countAway(m) >= t.limit(m, owner) {
 		t.wait(m, "pod "+p.Name+" waits for its turn")
 		return
 	}

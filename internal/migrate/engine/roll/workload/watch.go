@@ -71,7 +71,7 @@ func (w *Watch) Observe(ctx context.Context, s roll.Snapshot, pods []Pod) ([]rol
 	if err := w.load(ctx); err != nil {
 		return nil, err
 	}
-	if w.ledger.NodesClosed && !w.stopping {
+	if w.ledger.NodesClosed || hasClosedNodes(s) {
 		if err := w.openNodes(ctx); err != nil {
 			return nil, err
 		}
@@ -91,6 +91,18 @@ func (w *Watch) Observe(ctx context.Context, s roll.Snapshot, pods []Pod) ([]rol
 	w.failures = w.change(ctx, d)
 
 	return d.absences, nil
+}
+
+func hasClosedNodes(s roll.Snapshot) bool {
+	for _, g := range s.Groups {
+		for _, i := range g.Instances {
+			if i.Node != nil && i.Node.Closed {
+				return true
+			}
+		}
+	}
+
+	return false
 }
 
 // MissedObservation tells the watch that the cluster could not be observed, so that a node may have joined unnoticed.

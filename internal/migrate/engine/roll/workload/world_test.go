@@ -107,6 +107,8 @@ func (w *world) setOwner(kind, name string, settings ...string) {
 			o.Strategy.MaxSurge = n
 		case "maxUnavailable":
 			o.Strategy.MaxUnavailable = n
+		case "minReadySeconds":
+			o.MinReady = time.Duration(n) * time.Second
 		case "OrderedReady":
 			o.InOrder = true
 		case "retries":
@@ -198,6 +200,10 @@ func (w *world) setSpec(p *corev1.Pod, trait string) bool {
 		p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}}
 	case "do-not-disrupt":
 		p.Annotations = map[string]string{"karpenter.sh/do-not-disrupt": "true"}
+	case "protected":
+		p.Annotations = map[string]string{"budget": "refuses"}
+	case "orphaned":
+		p.OwnerReferences = nil
 	case "pulls-always":
 		p.Spec.Containers[0].ImagePullPolicy = corev1.PullAlways
 	case "runs-once":
@@ -328,8 +334,12 @@ func (w *world) apply(d decision, say func(format string, args ...any)) map[stri
 		p.Annotations, p.OwnerReferences = nil, []metav1.OwnerReference{*r.pod.releasedFrom}
 	}
 
-	for _, id := range d.oldTrials {
-		say("delete the trial pod")
+	for _, id := range d.deletions {
+		if strings.HasPrefix(id.Name, "muster-") {
+			say("delete the trial pod")
+		} else {
+			say("delete %s", id.Name)
+		}
 		w.removePod(id)
 	}
 	for _, p := range d.newTrials {
@@ -348,8 +358,13 @@ func (w *world) apply(d decision, say func(format string, args ...any)) map[stri
 			continue
 		}
 
+		if p.Annotations["budget"] == "refuses" {
+			say("the budget refuses the eviction of %s", p.Name)
+			continue
+		}
+
 		say("evict %s", p.Name)
-		p.DeletionTimestamp = new(metav1.NewTime(w.now))
+		p.DeletionTimestamp = new(metav1.NewTime(w.now.Add(5 * time.Minute)))
 		if len(p.Finalizers) == 0 {
 			w.removePod(idOf(p))
 		}
