@@ -69,20 +69,20 @@ func (r *Runner) Reopen(ctx context.Context, given Consent, held lock.State, rep
 	if err != nil {
 		return given, err
 	}
-	if history.Position == request.History.Position { // the run has not begun, and its checks under the lock are still to come
-		r.config.Continues = held
-		return given, nil
+
+	// If the run has not begun, its checks under the lock are still to come. Otherwise the draft and the answers are stored by now.
+	if history.Position != request.History.Position {
+		request.History, request.Store, request.Verdict = history, draft.Base(request.Store), nil
+		next, err := Open(ctx, request, r.backends, reporter)
+		if err != nil {
+			return given, err
+		}
+
+		r.Close()
+		*r = *next
+		given = r.Consent()
 	}
 
-	// The draft and the answers are stored by now.
-	request.History, request.Store, request.Verdict = history, draft.Base(request.Store), nil
-	next, err := Open(ctx, request, r.backends, reporter)
-	if err != nil {
-		return given, err
-	}
-
-	r.Close()
-	*r = *next
 	r.config.Continues = held
-	return r.Consent(), nil
+	return given, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 )
 
 func TestAMissingNodeAloneIsNoEvidenceThatNoPodRuns(t *testing.T) {
@@ -40,5 +41,17 @@ func TestASurplusInstanceStaysIfTheClusterCannotBeObserved(t *testing.T) {
 	ok, err := New(Config{Cluster: unreachableCluster{}}).confirmTermination(t.Context(), "i-new")
 	if ok || err == nil || err.Error() != "i-new was not terminated: the API is down" {
 		t.Errorf("confirmed: %t, %v", ok, err)
+	}
+}
+
+func TestADrainedNodeStaysWhileAWorkloadKeepsIt(t *testing.T) {
+	for kept, want := range map[string]bool{"old-1": false, "old-2": true} {
+		v := &view{Snapshot: Snapshot{Time: time.Now(), Absences: []Absence{{Keeps: []string{kept}}}}, knowsNodes: true}
+		history := &instanceHistory{done: map[verb]time.Time{drain: v.Time.Add(-time.Second)}}
+		i := &instanceView{Instance: Instance{Outdated: true, Node: &Node{Name: "old-1", Cordoned: true}}, instanceHistory: history}
+
+		if _, got := v.mayTerminate(&groupView{}, i); got != want {
+			t.Errorf("while %s is kept, old-1 may be terminated: got %t, want %t", kept, got, want)
+		}
 	}
 }

@@ -207,7 +207,7 @@ func TestValidationIsNotJournaledAsPassedWhileItFails(t *testing.T) {
 }
 
 func TestPodPatterns(t *testing.T) {
-	for pattern, valid := range map[string]bool{"kube-system/coredns-*": true, "*/*": true, "coredns": false, "a/": false, "a/b/c": false, "a/[": false} {
+	for pattern, valid := range map[string]bool{"kube-system/coredns-*": true, "*/*": true, "coredns": false, "a/": false, "shop/statefulset/db": true, "a/b/c/d": false, "a/[": false} {
 		if err := replace.CheckPodPattern(pattern); (err == nil) != valid {
 			t.Errorf("%q: %v", pattern, err)
 		}
