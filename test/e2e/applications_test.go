@@ -70,7 +70,7 @@ func migrateOldApplications(c *cluster) {
 		laptop.expectStop("question-after-retry", term, kept)
 		term.Type("stop\n")
 		term.WantExit(exitStopped)
-		c.wantWords("the stop", afterLastAnswer(term), "--ignore-pod")
+		laptop.wantCommandsWithout(afterLastAnswer(term))
 		c.wantPodsAsTheyWere(kept)
 		c.wantApplicationsPutBack()
 
@@ -197,6 +197,21 @@ func answerForEachWorkload(term *ptytest.Session, answer string) {
 	term.Type(answer + "\n")
 	for range len(fragileApplications) - 1 {
 		term.Answer(workloadQuestion, answer)
+	}
+}
+
+// wantCommandsWithout runs the muster status that a stop prints, which has to show how to go on without each fragile application.
+func (d desk) wantCommandsWithout(stop string) {
+	command := regexp.MustCompile(`muster status .*`).FindString(stop)
+	if command == "" {
+		d.Errorf("the stop does not print muster status:\n%s", stop)
+		return
+	}
+
+	status := ""
+	d.exitCode(d.shellCommand(command), func(line string) { status += line + "\n" })
+	for _, app := range fragileApplications {
+		d.wantWords("muster status", status, "--ignore-pod "+app.namespace+"/"+strings.ToLower(app.kind)+"/"+app.name)
 	}
 }
 
