@@ -37,6 +37,8 @@ type Finding struct {
 	IsChoice bool `json:"-"`
 	// IsImpossible means that kOps or the cloud refuses the finding's change, so that accepting it does not help.
 	IsImpossible bool `json:"-"`
+	// Row is set if the finding is about what instances have, and new ones would lack.
+	Row InstanceRow `json:"-"`
 }
 
 // Summary returns the finding in one line: what was seen, and what to do. The cluster itself is not named as the subject.
@@ -48,8 +50,11 @@ func (f Finding) Summary(clusterName string) string {
 	return fmt.Sprintf("%s %s; %s", f.ID, observed, f.Next)
 }
 
-// NamesSubject reports whether Observed has the subject, perhaps in quotes.
+// NamesSubject reports whether Observed has the subject, perhaps in quotes or in words.
 func (f Finding) NamesSubject() bool {
+	if f.Row.Kind != "" {
+		return true
+	}
 	return strings.Contains(f.Observed, f.Subject) || strings.Contains(f.Observed, strconv.Quote(f.Subject))
 }
 

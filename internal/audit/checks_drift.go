@@ -60,7 +60,8 @@ type Drift struct {
 	Resource string
 	// Text describes the change, with the old and the new value.
 	Text string
-	// Values, IsChoice and IsImpossible are as in a [Finding].
+	// Values, IsChoice, IsImpossible and Row are as in a [Finding].
+	Row                    InstanceRow
 	Values                 string
 	IsChoice, IsImpossible bool
 
@@ -109,7 +110,7 @@ func checkPreviews(in Input, r *Report) {
 			r.addFinding(harmlessDrift, d.Resource, "%s", d.Text)
 		} else {
 			f := block(d.findingID(), d.Resource, d.Text, d.Fix)
-			f.Values, f.IsChoice, f.IsImpossible = d.Values, d.IsChoice, d.IsImpossible
+			f.Values, f.IsChoice, f.IsImpossible, f.Row = d.Values, d.IsChoice, d.IsImpossible, d.Row
 		}
 	}
 	if text := p.DescribeRestoredLifetimes(); text != "" {

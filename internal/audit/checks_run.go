@@ -27,6 +27,8 @@ type RunInspection struct {
 	BarePods     []PodName
 	NodeSettings []NodeSetting
 	ZonalVolumes []ZonalVolume
+	// InstanceSettings are what instances have, and no controller would give to their replacements.
+	InstanceSettings []cloud.InstanceSetting
 	// Protected are the instances that have termination protection.
 	Protected []Instance
 
@@ -56,6 +58,7 @@ func checkRunPreconditions(in Input, r *Report) {
 		checkEtcdControl, checkEtcdVolumes, checkEtcdBackups, checkDisruptionBudgets, checkNodeVolumes, checkFreeSubnetAddresses, checkSuspendedProcesses,
 		checkGroupSettings, checkProbePods, checkClusterValidation, checkCordonedGroups, reportManuallyReplacedGroups, reportSkippedRunChecks,
 		checkWebhooks, checkTerminationProtection, checkBarePods, checkNodeSettings, checkZonalVolumes, checkApplications, checkPodRanges,
+		checkInstanceSettings,
 	} {
 		check(in, r)
 	}

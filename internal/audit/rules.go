@@ -375,4 +375,8 @@ var rules = []Rule{
 	{MoveIsStuck, Medium, nil, Unresolved, aboutOneWorkload | actBeforeStart, "a drain cannot move a pod",
 		"the run stops at that pod's node, however long it may wait", "https://kubernetes.io/docs/tasks/administer-cluster/safely-drain-node/",
 		"repair the pod that is not ready, or the controller of the finalizer"},
+
+	{instanceSettingMayBeLost, Medium, nil, Unresolved, actBeforeStart | aboutPods, "new nodes may lack what was attached to an instance",
+		"a new instance gets what its launch template and its Auto Scaling group have, and nothing of the instance that it replaces", kopsDocs + "instance_groups/",
+		"put it into the spec of the instance group"},
 }

@@ -66,7 +66,7 @@ var notMechanical = map[string]string{
 	"the cause is an object in the state store, not the spec": "MU716 MU730 MU731 MU732",
 	"the operator has to decide, or to move workloads first":  "MU326 MU328 MU330 MU603 MU604 MU705 MU708 MU719 MU720 MU721 MU761 MU763 kopeio",
 	"its fixes are those of the differences between releases": "MU701 MU702",
-	"test/cluster pastes the fixes of edits by hand":          "MU750 MU751 MU752 MU753 MU762",
+	"test/cluster pastes the fixes of edits by hand":          "MU750 MU751 MU752 MU753 MU762 MU770",
 	"the fake has no other cloud than AWS":                    "MU608 gce-zones azure-calico azure-store-url",
 	"the new value is the operator's":                         "kubernetes-too-new file-repository etcd-version containerd-additions containerd-server-additions containerd-registry-tls eviction-list karpenter-disabled karpenter-range karpenter-excluded-types image-volume",
 }

@@ -13,28 +13,33 @@ import (
 
 // PrintBlockers says for each blocker of a report what was seen and what to do. It leaves some to [PrintApplications].
 func PrintBlockers(w io.Writer, width int, r audit.Report) {
-	shown, omitted := audit.Abridge(withoutApplications(r.Blockers()))
-	for i, f := range groupSimilar(r.Cluster, shown) {
-		if i == 0 {
-			fmt.Fprintln(w, "\nBLOCKERS")
-		}
+	ofInstances, others := separateInstances(withoutApplications(r.Blockers()))
+	if len(ofInstances)+len(others) > 0 {
+		fmt.Fprintln(w, "\nBLOCKERS")
+	}
+
+	shown, omitted := audit.Abridge(others)
+	for _, f := range groupSimilar(r.Cluster, shown) {
 		console.PrintAdvice(w, width, f.ID, f.describe(), "fix: "+f.Next)
 	}
 	printOmitted(w, width, r, omitted)
+	printInstances(w, width, ofInstances)
 	printNote(w, width, r.MissingKopsNote(r.Blockers()))
 }
 
 // PrintWarnings lists some of a report's findings that are not blockers, with their severities and fixes.
 func PrintWarnings(w io.Writer, width int, r audit.Report, warnings []audit.Finding) {
-	shown, omitted := audit.Abridge(withoutApplications(warnings))
+	ofInstances, others := separateInstances(withoutApplications(warnings))
+	if len(ofInstances)+len(others) > 0 {
+		fmt.Fprintln(w, "\nWARNINGS")
+	}
+
+	shown, omitted := audit.Abridge(others)
 	grouped, severityWidth := groupSimilar(r.Cluster, shown), 0
 	for _, f := range grouped {
 		severityWidth = max(severityWidth, len(f.Severity))
 	}
-	for i, f := range grouped {
-		if i == 0 {
-			fmt.Fprintln(w, "\nWARNINGS")
-		}
+	for _, f := range grouped {
 		paragraphs := []string{f.String()}
 		if f.Blocks == audit.ToKops137 && f.ResolvedBy == audit.Unresolved {
 			paragraphs[0] += " (blocks the upgrade to kOps 1.37)"
@@ -45,6 +50,7 @@ func PrintWarnings(w io.Writer, width int, r audit.Report, warnings []audit.Find
 		console.PrintAdvice(w, width, fmt.Sprintf("%s  %-*s", f.ID, severityWidth, f.Severity), paragraphs...)
 	}
 	printOmitted(w, width, r, omitted)
+	printInstances(w, width, ofInstances)
 	if r.MissingKopsNote(r.Blockers()) == "" {
 		printNote(w, width, r.MissingKopsNote(warnings))
 	}

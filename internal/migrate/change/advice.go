@@ -23,6 +23,8 @@ func (r *planReview) describeFix(b *remedy.Blocker) string {
 	switch {
 	case b.NodeSetting != nil && b.NodeSetting.Obstacle != "":
 		return b.NodeSetting.Obstacle + ". " + consequenceOf(b.Change)
+	case b.InstanceLoss != nil && b.InstanceLoss.Obstacle != "":
+		return b.InstanceLoss.Obstacle
 	case b.DropsDigests():
 		return "run Muster on a machine that reaches the images' registries, with kOps's feature flag ImageDigest on, so that kOps can look up their digests"
 	case b.ThreatensData() && b.Resource.Action == preview.Create:
@@ -43,6 +45,9 @@ func (r *planReview) describeTriedFix(b *remedy.Blocker) string {
 	command := b.Fix.Edit.Command(r.Input.Shell()).String()
 	if b.OfMigration {
 		return "take the security group from the load balancer, and admit its clients in spec.kubernetesApiAccess: " + command
+	}
+	if b.InstanceLoss != nil && !b.InstanceLoss.IsOnAllInstances() {
+		return "put it into the spec, which gives it to every new node of the group: " + command
 	}
 	return "put today's state into the spec: " + command
 }
@@ -68,7 +73,7 @@ func (r *planReview) describeLackOfAFix(b *remedy.Blocker) string {
 // mayBeAskedFor reports whether an unapplied edit of the spec may be the cause of a change. An instance group also counts as edited if its
 // resources were changed by hand, so its edits explain only its own configuration.
 func (r *planReview) mayBeAskedFor(c drift.Change) bool {
-	if c.OfMigration || c.AddonEdit != nil || c.NodeSetting != nil {
+	if c.OfMigration || c.AddonEdit != nil || c.GoesWithNodes() {
 		return false
 	}
 
@@ -99,6 +104,8 @@ func consequenceOf(c drift.Change) string {
 		return "If you accept the change, other pods can run on the new nodes"
 	case c.NodeSetting != nil:
 		return "If you accept the change, these pods do not start on the new nodes"
+	case c.InstanceLoss != nil:
+		return "If you accept the change, it goes with the old nodes, and a rollback does not bring it back"
 	case c.OfMigration:
 		return "If you accept the change, the migration makes it"
 	}

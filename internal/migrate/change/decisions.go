@@ -15,8 +15,11 @@ import (
 func GivenUp(changes []drift.Change) []runstate.Decision {
 	return lists.Map(changes, func(c drift.Change) runstate.Decision {
 		d := runstate.Decision{Subject: nameSubject(c.Resource.Address()), Change: driftOf(c).Text}
-		if c.NodeSetting == nil {
+		if !c.GoesWithNodes() {
 			d.Field = c.Field.Name
+		}
+		if c.InstanceLoss != nil {
+			d.Subject = c.InstanceLoss.Row().What + " of " + c.InstanceLoss.Group
 		}
 		return d
 	})

@@ -56,8 +56,10 @@ func (r *planReview) addDrift(ctx context.Context, a answers) error {
 }
 
 func driftOf(c drift.Change) audit.Drift {
-	text := "an update would " + c.Text
+	text, row := "an update would "+c.Text, audit.InstanceRow{}
 	switch {
+	case c.InstanceLoss != nil:
+		text, row = c.InstanceLoss.String(), c.InstanceLoss.Row()
 	case c.NodeSetting != nil:
 		text = c.NodeSetting.String()
 	case c.OfMigration:
@@ -65,7 +67,7 @@ func driftOf(c drift.Change) audit.Drift {
 	}
 
 	return audit.Drift{
-		Resource: c.Resource.Address(), Text: text, Values: c.Checksum(),
+		Resource: c.Resource.Address(), Text: text, Values: c.Checksum(), Row: row,
 		Harmless: !c.Blocks(), OfMigration: c.OfMigration, IsChoice: !c.ThreatensData(), IsImpossible: c.IsImpossible(),
 	}
 }

@@ -266,7 +266,18 @@ func (r *planReview) summarize(a answers) *preview.Summary {
 
 // changes returns those that the operator has to know of, each with its cause.
 func (r *planReview) changes(a answers) []drift.Change {
-	return append(r.changesOfUpdates(a), drift.OfNodeSettings(r.Input.LostNodeSettings())...)
+	known, kept := r.reviewer.cluster(), r.Input.KeptInstanceSettings()
+	all := slices.DeleteFunc(r.changesOfUpdates(a), func(c drift.Change) bool { return known.KeepsInstanceSettings(c, kept) })
+	all = append(all, drift.OfNodeSettings(r.Input.LostNodeSettings())...)
+
+	for _, loss := range r.Input.InstanceLosses() {
+		isReplaced := loss.Role == cluster.RoleNode || r.Plan.Problem.To == cluster.None
+		if loss.Doubt == "" && isReplaced {
+			all = append(all, drift.OfInstanceLoss(loss))
+		}
+	}
+
+	return all
 }
 
 func (r *planReview) changesOfUpdates(a answers) []drift.Change {

@@ -100,7 +100,7 @@ func (f Forecast) questionAbout(finding audit.Finding, t shell.Target) Question 
 		return q
 	}
 
-	q.Remarks, q.CanChange, q.IsAboutNodes = describeFailures(b), !b.IsImpossible(), b.NodeSetting != nil
+	q.Remarks, q.CanChange, q.IsAboutNodes = describeFailures(b), !b.IsImpossible(), b.GoesWithNodes()
 	q.lostEdits[finding.Values] = b.LostEdit()
 	if b.IsSaved() {
 		q.SavedObject = b.Resource.Address()
@@ -124,8 +124,13 @@ func (f Forecast) questionAbout(finding audit.Finding, t shell.Target) Question 
 
 // describeLoss returns the remarks about a setting of nodes.
 func describeLoss(c drift.Change) (sentences []string) {
-	if c.NodeSetting.Obstacle != "" {
+	switch loss := c.InstanceLoss; {
+	case loss == nil && c.NodeSetting.Obstacle != "":
 		sentences = append(sentences, "To avoid that, stop, and "+c.NodeSetting.Obstacle)
+	case loss != nil && loss.Obstacle != "":
+		sentences = append(sentences, "To avoid that, stop, and "+loss.Obstacle)
+	case loss != nil && !loss.IsOnAllInstances():
+		sentences = append(sentences, "With it in the spec, every new node of the group gets it")
 	}
 
 	return append(sentences, consequenceOf(c))

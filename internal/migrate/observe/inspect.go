@@ -38,6 +38,7 @@ var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
 	(*Cluster).inspectEtcdVolumes,
 	(*Cluster).inspectSubnets,
 	(*Cluster).inspectTerminationProtection,
+	(*Cluster).inspectInstanceSettings,
 	(*Cluster).noteUnreadableWorkloads,
 }
 

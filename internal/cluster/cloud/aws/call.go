@@ -26,6 +26,7 @@ const (
 	describeInstances         action = "ec2:DescribeInstances"
 	describeTemplateVersions  action = "ec2:DescribeLaunchTemplateVersions"
 	describeInterfaces        action = "ec2:DescribeNetworkInterfaces"
+	describeRouteTables       action = "ec2:DescribeRouteTables"
 	describeSecurityGroups    action = "ec2:DescribeSecurityGroups"
 	describeSubnets           action = "ec2:DescribeSubnets"
 	describeVolumes           action = "ec2:DescribeVolumes"
@@ -41,6 +42,8 @@ const (
 	getRolePolicy             action = "iam:GetRolePolicy"
 	listAttached              action = "iam:ListAttachedRolePolicies"
 	listRolePolicies          action = "iam:ListRolePolicies"
+	listRecords               action = "route53:ListResourceRecordSets"
+	listZones                 action = "route53:ListHostedZones"
 	metadata                  action = "instance metadata" // needs no permission
 )
 
@@ -52,10 +55,11 @@ var permissions = map[action]string{
 	describeInstanceAttribute: "read termination protection, and the user data of instances whose launch template version is deleted, as Karpenter's are",
 	describeInstances:         "list instances, including detached ones and gossip seeds",
 	describeTemplateVersions:  "read the user data of launch templates",
-	describeInterfaces:        "read the IP addresses of the NLB",
+	describeInterfaces:        "read the IP addresses of the NLB, and the Elastic IPs of instances",
+	describeRouteTables:       "find the routes that lead to an instance",
 	describeSecurityGroups:    "read security group rules",
 	describeSubnets:           "count the free IP addresses for a surge or a new load balancer",
-	describeVolumes:           "verify that each member of etcd has exactly one volume",
+	describeVolumes:           "verify that each member of etcd has exactly one volume, and read the volumes of instances",
 	describeInstanceHealth:    "read the instance health of a Classic Load Balancer",
 	describeListeners:         "list the load balancer's listeners",
 	describeLoadBalancers:     "list load balancers",
@@ -68,6 +72,8 @@ var permissions = map[action]string{
 	getRolePolicy:             "read the permissions of an IAM role",
 	listAttached:              "read the permissions of an IAM role",
 	listRolePolicies:          "read the permissions of an IAM role",
+	listRecords:               "find the DNS records that lead to an instance or to the Classic Load Balancer",
+	listZones:                 "find the DNS records that lead to an instance or to the Classic Load Balancer",
 }
 
 // Permissions returns the IAM actions, sorted, that a complete observation needs. All are read-only.

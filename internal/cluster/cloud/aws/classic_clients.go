@@ -9,7 +9,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/cloudwatch"
 	metrictypes "github.com/aws/aws-sdk-go-v2/service/cloudwatch/types"
-	"github.com/aws/aws-sdk-go-v2/service/route53"
 	dnstypes "github.com/aws/aws-sdk-go-v2/service/route53/types"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -53,40 +52,16 @@ func (o *Operator) metricByMinute(ctx context.Context, balancer, metric string, 
 func (o *Operator) RecordsTo(ctx context.Context, dnsName string) (map[string]time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, clientsTimeout)
 	defer cancel()
-	ttls := map[string]time.Duration{}
-	for in := (&route53.ListHostedZonesInput{}); ; {
-		out, err := callUnrecorded(ctx, listZones, "", o.route53.ListHostedZones, in)
-		if err != nil {
-			return ttls, err
-		}
-		for _, zone := range out.HostedZones {
-			if err := o.addRecordsOfZone(ctx, ttls, zone.Id, dnsName); err != nil {
-				return ttls, err
-			}
-		}
-		if in.Marker = out.NextMarker; !out.IsTruncated {
-			return ttls, nil
-		}
-	}
-}
 
-func (o *Operator) addRecordsOfZone(ctx context.Context, ttls map[string]time.Duration, zone *string, dnsName string) error {
-	for in := (&route53.ListResourceRecordSetsInput{HostedZoneId: zone}); ; {
-		out, err := callUnrecorded(ctx, listRecords, aws.ToString(zone), o.route53.ListResourceRecordSets, in)
-		if err != nil {
-			return err
+	ttls := map[string]time.Duration{}
+	err := forEachRecord(ctx, o.route53, func(set dnstypes.ResourceRecordSet) {
+		if leadsTo(set, dnsName) {
+			name := strings.TrimSuffix(aws.ToString(set.Name), ".")
+			ttls[name] = max(ttls[name], ttlOf(set))
 		}
-		for _, set := range out.ResourceRecordSets {
-			if leadsTo(set, dnsName) {
-				name := strings.TrimSuffix(aws.ToString(set.Name), ".")
-				ttls[name] = max(ttls[name], ttlOf(set))
-			}
-		}
-		if !out.IsTruncated {
-			return nil
-		}
-		in.StartRecordName, in.StartRecordType, in.StartRecordIdentifier = out.NextRecordName, out.NextRecordType, out.NextRecordIdentifier
-	}
+	})
+
+	return ttls, err
 }
 
 // aliasTTL is that of a load balancer's own records, which Route 53 uses for an alias (Route 53 Developer Guide, "Choosing between alias

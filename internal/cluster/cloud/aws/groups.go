@@ -42,6 +42,8 @@ type group struct {
 	// targets and classics are the attached target groups and classic load balancers.
 	targets  []string
 	classics []string
+	// scaling is the Auto Scaling group as AWS has described it; nil if there is none.
+	scaling *asgtypes.AutoScalingGroup
 }
 
 // machine is an instance while it is being read.
@@ -53,6 +55,8 @@ type machine struct {
 	group   string // kOps's name
 	role    cluster.Role
 	asg     string // Auto Scaling group, also of a warm pool
+	// described is the instance as EC2 has described it; nil if only Auto Scaling has.
+	described *ec2types.Instance
 }
 
 // listGroupsWithInstances returns the groups with their instances, sorted by name. It fails if both lists cannot be read or are empty.
@@ -157,6 +161,7 @@ func (l *lookup) groupFromASG(g asgtypes.AutoScalingGroup) *group {
 		},
 		targets:  g.TargetGroupARNs,
 		classics: g.LoadBalancerNames,
+		scaling:  &g,
 	}
 	out.Name = cmp.Or(out.Name, strings.TrimSuffix(strings.TrimSuffix(id, "."+l.cluster), ".masters"))
 	if was, enlarged := settingsBeforeEnlarging(g); enlarged {
@@ -252,6 +257,8 @@ func machineFromEC2Instance(i ec2types.Instance) machine {
 		group: tags[tagGroup],
 		role:  roleFromTags(tags),
 		asg:   tags[tagScalingGroup],
+
+		described: &i,
 	}
 	m.AddressCount = countAddresses(i)
 	if i.State != nil {

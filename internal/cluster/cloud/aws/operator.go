@@ -92,8 +92,6 @@ const (
 	getConsole                 action = "ec2:GetConsoleOutput"
 	getMetrics                 action = "cloudwatch:GetMetricStatistics"
 	getRole                    action = "iam:GetRole"
-	listRecords                action = "route53:ListResourceRecordSets"
-	listZones                  action = "route53:ListHostedZones"
 	markInstance               action = "ec2:CreateTags"
 	modifyBalancer             action = "elasticloadbalancing:ModifyLoadBalancerAttributes"
 	modifyHealthCheck          action = "elasticloadbalancing:ModifyTargetGroup"
@@ -136,8 +134,6 @@ var changePermissions = map[action]string{
 	getConsole:                 "read the console output of an instance that did not join",
 	getMetrics:                 "count the connections to the Classic Load Balancer before it is deleted",
 	getRole:                    "verify that an IAM role belongs to the cluster",
-	listRecords:                "find the DNS records that lead to the Classic Load Balancer",
-	listZones:                  "find the DNS records that lead to the Classic Load Balancer",
 	markInstance:               "tag a detached instance, so that kOps still finds it",
 	modifyBalancer:             "enable cross-zone load balancing, as kOps 1.36 does",
 	modifyHealthCheck:          "keep requests from the successor of the only control-plane node while it boots",

@@ -79,6 +79,8 @@ type version struct {
 
 	machineType, image string
 	notOfKops          []string
+	// data is nil if it was not returned.
+	data *types.ResponseLaunchTemplateData
 }
 
 func (v *version) numberText() string { return strconv.FormatInt(v.number, 10) }
@@ -153,7 +155,7 @@ func (s *templateSet) add(in types.LaunchTemplateVersion, hasLatest bool) {
 		return
 	}
 	v.hash, v.boot, v.bootErr = readUserData(aws.ToString(d.UserData))
-	v.content = contentHash(d)
+	v.content, v.data = contentHash(d), d
 	v.machineType, v.image, v.notOfKops = string(d.InstanceType), aws.ToString(d.ImageId), settingsNotOfKops(d)
 	if p := d.IamInstanceProfile; p != nil {
 		v.profile = cmp.Or(aws.ToString(p.Name), profileName(aws.ToString(p.Arn)))

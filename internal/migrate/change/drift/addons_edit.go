@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
+	"github.com/muster-dev/muster/internal/migrate/tool/redact"
 )
 
 // A section is the part of the spec from which kOps renders a container, or a ConfigMap.
@@ -87,7 +88,7 @@ func (c Cluster) editForAddon(lost addondiff.Edit) (e Edit, ok bool) {
 			return c.editOfSizes(value)
 		case s.fields[key] != "":
 			e.set = append(e.set, "spec."+s.path+"."+s.fields[key]+"="+strings.TrimRight(value, "\n"))
-		case s.fields[anyVariable] != "" && slices.Contains(lost.Path, "env") && !secretKey.MatchString(key) && !mayBeSecret(key, value):
+		case s.fields[anyVariable] != "" && slices.Contains(lost.Path, "env") && !secretKey.MatchString(key) && !redact.MayBeCredential(key, value):
 			e.set = append(e.set, "spec."+s.path+"."+s.fields[anyVariable]+"="+key+"="+value)
 		default:
 			return e, false

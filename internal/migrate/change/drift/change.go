@@ -47,7 +47,12 @@ type Change struct {
 	AddonEdit *addondiff.Edit
 	// NodeSetting is set if the resource is something that nodes have, and that their replacements would lack.
 	NodeSetting *audit.NodeSetting
+	// InstanceLoss is the same for what the cloud has attached to instances.
+	InstanceLoss *audit.InstanceLoss
 }
+
+// GoesWithNodes reports whether the replacement of nodes makes the change, and not an update.
+func (c Change) GoesWithNodes() bool { return c.NodeSetting != nil || c.InstanceLoss != nil }
 
 // String names the resource and what an update would do to it.
 func (c Change) String() string { return c.Resource.Address() + ": an update would " + c.Text }
@@ -84,7 +89,7 @@ func (c Change) Checksum() string {
 
 // CanBeKept reports whether a lifecycle override can keep today's state. Other resources may depend on one that is missing, but none on a rule.
 func (c Change) CanBeKept() bool {
-	isOfTask := c.AddonEdit == nil && c.NodeSetting == nil
+	isOfTask := c.AddonEdit == nil && !c.GoesWithNodes()
 	breaksNoOther := c.Resource.Action == preview.Modify || c.Resource.Type == ruleTask
 	return isOfTask && breaksNoOther && kops.CanLeaveAlone(c.Resource.Type)
 }
@@ -95,8 +100,13 @@ func (c Change) IsAlsoMadeByTerraform() bool {
 	return c.Resource.Type == ruleTask || c.Effect == Reduces || c.AddonEdit != nil
 }
 
-// ThreatensData reports whether the change would replace a volume of etcd or a key, or tell etcd-manager to reshape its cluster.
+// ThreatensData reports whether the change would replace a volume of etcd or a key, tell etcd-manager to reshape its cluster, or
+// delete a volume with its instance.
 func (c Change) ThreatensData() bool {
+	if c.InstanceLoss != nil {
+		return c.InstanceLoss.DeletesData()
+	}
+
 	r := c.Resource
 	holdsData := slices.Contains([]string{"EBSVolume", "Disk", "Volume", "Keypair", "Secret"}, r.Type)
 	replacesData := holdsData && r.Action != preview.Modify

@@ -35,7 +35,7 @@ func readCorefile(text any) (lines []string, isWhole bool) {
 		case line == "}":
 			isPublic, depth = true, max(depth-1, 0)
 		case strings.HasPrefix(line, "#"):
-			isPublic, opensBlock = !mayBeSecret("", line), false
+			isPublic, opensBlock = !redact.MayBeCredential("", line), false
 		case slices.Contains(words[:len(words)-1], "{"), slices.Contains(words, "}"):
 			// A line with a whole block may have any plugin.
 		case depth == 0:

@@ -26,6 +26,9 @@ func (c Cluster) EditFor(change Change, p preview.Result) (_ Edit, ok bool) {
 	if change.NodeSetting != nil {
 		return editForNodes(*change.NodeSetting)
 	}
+	if loss := change.InstanceLoss; loss != nil {
+		return Edit{group: loss.Group, set: loss.Assignments}, len(loss.Assignments) > 0
+	}
 	if change.OfMigration {
 		return c.withoutGroupsOfBalancer(), len(c.groupsOfBalancerIn(change)) > 0
 	}
@@ -68,14 +71,7 @@ func (e Edit) flags() (flags []string) {
 		flags = append(flags, "--unset", e.unset)
 	}
 
-	for _, assignment := range e.set {
-		if strings.ContainsAny(assignment, ",\"\n") { // kOps reads the flag as CSV
-			assignment = `"` + strings.ReplaceAll(assignment, `"`, `""`) + `"`
-		}
-		flags = append(flags, "--set", assignment)
-	}
-
-	return flags
+	return append(flags, kops.SetFlags(e.set)...)
 }
 
 // The fields of the spec from which kOps takes those of its resources (v1.36.2:pkg/model/awsmodel, and pkg/model/master_volumes.go).
@@ -162,12 +158,7 @@ func asAssignment(tag preview.Item, today map[string]string) string {
 // withExternalBalancers returns the edit that keeps some Classic Load Balancers attached to an instance group.
 func (c Cluster) withExternalBalancers(group string, balancers []preview.Item) Edit {
 	g, _ := lists.Find(c.Spec.Groups, func(g kops.InstanceGroup) bool { return g.Name == group })
-	e, known := Edit{group: group}, len(g.Spec.At("externalLoadBalancers").Items())
-	for i, lb := range balancers {
-		// The empty value appends an element, which kOps 1.35 does not do for an index (v1.35.1:util/pkg/reflectutils/access.go, setType).
-		e.set = append(e.set, "spec.externalLoadBalancers=", fmt.Sprintf("spec.externalLoadBalancers[%d].loadBalancerName=%s", known+i, lb))
-	}
-	return e
+	return Edit{group: group, set: kops.AppendExternalLoadBalancers(g.Spec, lists.Map(balancers, preview.Item.String))}
 }
 
 // setField returns the edit that sets a path to the old value of a field.

@@ -45,7 +45,7 @@ func (f manager) readReservations(ctx context.Context) (r reservations, err erro
 }
 
 func (f manager) policyName() string {
-	return "muster-address." + f.env.Problem.Cluster
+	return cluster.FloatingIPPolicyName(f.env.Problem.Cluster)
 }
 
 // reserve returns the action that reserves a floating IP for each control-plane group and grants the

@@ -66,6 +66,9 @@ func (j Job) reads() []Use {
 			allow("list", admission, "mutatingwebhookconfigurations validatingwebhookconfigurations"),
 			allow("list", core, "namespaces"),
 		}},
+		{Purpose: "tell the target groups of the AWS Load Balancer Controller from those with targets that were registered by hand", Rules: []Rule{
+			allow("list", "elbv2.k8s.aws", "targetgroupbindings"),
+		}},
 		j.addonReads(),
 	}
 

@@ -50,6 +50,8 @@ func Inspect(ctx context.Context, c *observe.Cluster, api API, o Options) error 
 	run.Health, run.PodRanges, run.Budgets, run.Workloads = &x.status, x.nodes.podRanges(), x.budgets.blockingBudgets(), x.applications.found()
 	run.BarePods, run.NodeSettings, run.NodeVolumes, run.ZonalVolumes = x.bare, x.settings.settings(), x.volumes.found, x.volumes.zonal
 
+	dropManagedSettings(ctx, c, api)
+
 	return ctx.Err()
 }
 
