@@ -32,7 +32,7 @@ func TestDataOnNodesBlocksADryRunUntilItIsAccepted(t *testing.T) {
 
 	refusal := s.do(4, "migrate", "--dry-run")
 	s.wantOutput(refusal, "MU763 blocks  shop/replicaset/db-0", "and 2 more", "accept it with --accept")
-	if listed := s.paste(1, refusal, "muster audit cluster "); strings.Count(listed, `"MU763"`) != databases {
+	if listed := s.paste(3, refusal, "muster audit cluster "); strings.Count(listed, `"MU763"`) != databases {
 		t.Errorf("the printed command does not list %d findings", databases)
 	}
 
