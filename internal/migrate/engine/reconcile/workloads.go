@@ -85,7 +85,7 @@ func missingWorkloads(absences []roll.Absence) (all []journal.Workload) {
 	for _, a := range absences {
 		all = append(all, journal.Workload{
 			Name: a.Subject, Pods: &journal.Pods{Ready: a.Ready, Wanted: a.Wanted}, Reason: redact.Text(a.Why),
-			Advice: a.Advice, Command: a.Command, IgnorePods: []string{a.Workload.Pattern()},
+			Advice: a.Advice, Command: a.Command, IgnorePods: []string{a.IgnorePod},
 		})
 	}
 	return all

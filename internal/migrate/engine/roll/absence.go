@@ -3,17 +3,16 @@ package roll
 import (
 	"slices"
 	"time"
-
-	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
 // An Absence is a workload whose pods have yet to arrive on other nodes; see package workload.
 type Absence struct {
 	// Failure names the workload, counts its pods, and quotes the cluster's reason. The next fields have these parts.
 	Failure
-	Workload      health.Ref
 	Ready, Wanted int
 	Why           string
+	// IgnorePod is the value of --ignore-pod with which the run goes on without it.
+	IgnorePod string
 	// Advice says what the operator can do about it. Command has the arguments with which kubectl does that; usually none.
 	Advice  string
 	Command []string
@@ -84,13 +83,14 @@ func (v *view) awaitsPods() bool {
 	return false
 }
 
-// absenceFailures returns the absences as failures, those that are stuck first.
+// absenceFailures returns the absences as failures, those that are stuck first. One that only waits for a drain is left out, since the
+// drain says what it waits for.
 func (v *view) absenceFailures() []Failure {
 	var stuck, starting []Failure
 	for _, a := range v.Absences {
 		if a.Stuck {
 			stuck = append(stuck, a.Failure)
-		} else {
+		} else if a.LacksPods || !a.Until.IsZero() {
 			starting = append(starting, a.Failure)
 		}
 	}

@@ -50,7 +50,9 @@ func (w *roleWatcher) RoundTrip(r *http.Request) (*http.Response, error) {
 	a := accesstest.AccessOf(r)
 
 	// Muster does without the server-side dry runs that it may not make, and no role can name every custom resource that owns pods.
-	isExempt := r.URL.Query().Has("dryRun") || isReadOfCustomOwner(a)
+	// It also does without asking whether a Secret exists, which no role can allow without the Secret's values.
+	asksForNoValues := a.Resource == "secrets" && r.URL.Query().Get("includeObject") == "None"
+	isExempt := r.URL.Query().Has("dryRun") || isReadOfCustomOwner(a) || asksForNoValues
 	if !isExempt && !w.roles.Allows(a) {
 		if _, isReported := w.reported.LoadOrStore(a.Verb+a.Resource+a.Subresource, true); !isReported {
 			w.t.Errorf("%s does not allow %s; add it to the list of package access", w.job.Command(""), access.Describe([]kube.Access{a}))

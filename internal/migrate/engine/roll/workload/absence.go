@@ -17,7 +17,8 @@ const gathering = 90 * time.Second
 // listAbsences turns the reports into what the roll is told, and decides whether it has to stop.
 func (d *decider) listAbsences() {
 	hasFailed, isDown, isUndecided := false, false, false
-	for _, workload := range slices.SortedFunc(maps.Keys(d.reports), compareRefs) {
+	workloads := slices.SortedFunc(maps.Keys(d.reports), compareRefs)
+	for _, workload := range workloads {
 		a := d.absenceOf(workload, d.reports[workload])
 		d.absences = append(d.absences, a)
 		d.noteHoldUps(workload, d.reports[workload])
@@ -36,7 +37,7 @@ func (d *decider) listAbsences() {
 	// Evicted pods are put back only after the stop, so for them it comes at once.
 	mayGather := isUndecided && !isDown && !d.stopping && d.now.Sub(d.ledger.FailedAt) < gathering
 	for n, a := range d.absences {
-		d.absences[n].Lasting = !mayGather && (a.Lasting || a.Stuck && d.worst(d.reports[a.Workload]).isBlamed())
+		d.absences[n].Lasting = !mayGather && (a.Lasting || d.worst(d.reports[workloads[n]]).isBlamed())
 	}
 }
 
@@ -70,7 +71,7 @@ func (d *decider) worst(reports []report) report {
 func (d *decider) absenceOf(workload health.Ref, reports []report) roll.Absence {
 	worst := d.worst(reports)
 	a := roll.Absence{
-		Workload: workload, Why: worst.reason, Advice: adviceFor(worst), Command: worst.command,
+		IgnorePod: workload.Pattern(), Why: worst.reason, Advice: adviceFor(worst), Command: worst.command,
 		Stuck: worst.stuck, Lasting: worst.lasting, Overdue: worst.overdue,
 	}
 

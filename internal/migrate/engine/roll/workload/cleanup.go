@@ -54,7 +54,7 @@ func (w *Watch) CleanUp(ctx context.Context, c Cleanup) (_ []roll.Absence, err e
 		return c.Failed, err
 	}
 
-	attempts := map[health.Ref]attempt{}
+	attempts := map[string]attempt{}
 	if c.Observe != nil && w.ledger.hasMissingPods() {
 		err = w.bringPodsBack(ctx, c, attempts)
 	}
@@ -72,7 +72,7 @@ func (l *ledger) hasMissingPods() bool {
 
 // bringPodsBack puts back the pods that are stuck, and waits briefly for all that are on their way. It does not wait while another
 // workload lacks pods that nothing will bring back.
-func (w *Watch) bringPodsBack(ctx context.Context, c Cleanup, attempts map[health.Ref]attempt) (err error) {
+func (w *Watch) bringPodsBack(ctx context.Context, c Cleanup, attempts map[string]attempt) (err error) {
 	began := time.Now()
 	until := began.Add(returnWait)
 
@@ -81,9 +81,9 @@ func (w *Watch) bringPodsBack(ctx context.Context, c Cleanup, attempts map[healt
 			continue
 		}
 
-		stuck := map[health.Ref]bool{}
+		stuck := map[string]bool{}
 		for _, a := range w.absences {
-			stuck[a.Workload] = a.Stuck
+			stuck[a.Subject] = a.Stuck
 		}
 
 		plans := planPutBacks(w.ledger, w.seen, stuck, attempts)
@@ -162,20 +162,20 @@ func (w *Watch) removeMarkedPods(ctx context.Context) error {
 }
 
 // describeOutcome brings the failed workloads up to date, and adds those that have become stuck since.
-func (w *Watch) describeOutcome(failed []roll.Absence, attempts map[health.Ref]attempt) (all []roll.Absence) {
-	lacking := map[health.Ref]roll.Absence{}
+func (w *Watch) describeOutcome(failed []roll.Absence, attempts map[string]attempt) (all []roll.Absence) {
+	lacking := map[string]roll.Absence{}
 	for _, a := range w.absences {
 		if a.LacksPods {
-			lacking[a.Workload] = a
+			lacking[a.Subject] = a
 		}
 	}
 
 	for _, a := range failed {
-		now, lacks := lacking[a.Workload]
-		delete(lacking, a.Workload)
+		now, lacks := lacking[a.Subject]
+		delete(lacking, a.Subject)
 
 		switch {
-		case lacks && now.Stuck && attempts[a.Workload] != notYet:
+		case lacks && now.Stuck && attempts[a.Subject] != notYet:
 			a = now
 			a.Why += "; it could not be put back on an old node"
 		case lacks && now.Stuck:
@@ -189,7 +189,7 @@ func (w *Watch) describeOutcome(failed []roll.Absence, attempts map[health.Ref]a
 	}
 
 	for _, a := range w.absences {
-		if _, isNew := lacking[a.Workload]; isNew && a.Stuck {
+		if _, isNew := lacking[a.Subject]; isNew && a.Stuck {
 			all = append(all, a)
 		}
 	}

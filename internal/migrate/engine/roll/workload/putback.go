@@ -38,16 +38,17 @@ const (
 	avoidAllOthers
 )
 
-// planPutBacks returns what to put back of the workloads that are stuck, and records that in attempts. It goes by an observation in which
+// planPutBacks returns what to put back of the workloads that are stuck, and records that in attempts. Both are by name. It goes by an observation in which
 // their old nodes are open again. It is a pure function.
-func planPutBacks(l *ledger, o *observation, stuck map[health.Ref]bool, attempts map[health.Ref]attempt) (all []putBack) {
+func planPutBacks(l *ledger, o *observation, stuck map[string]bool, attempts map[string]attempt) (all []putBack) {
 	byNodes := map[string]*putBack{}
 	for _, e := range l.Entries {
-		if !stuck[e.Workload] {
+		name := e.Workload.String()
+		if !stuck[name] {
 			continue
 		}
 
-		homes, before := o.homesOf(e), attempts[e.Workload]
+		homes, before := o.homesOf(e), attempts[name]
 		for _, m := range e.Moves {
 			s := o.inPlace(m.Successor)
 			if m.State != starting || s == nil || s.node == "" || len(homes) == 0 || homes[s.node] {
@@ -63,7 +64,7 @@ func planPutBacks(l *ledger, o *observation, stuck map[health.Ref]bool, attempts
 			if isHopeless || next <= before {
 				continue
 			}
-			attempts[e.Workload] = max(attempts[e.Workload], next)
+			attempts[name] = max(attempts[name], next)
 
 			avoid := o.nodesToAvoid(next, homes)
 			key := strings.Join(avoid, " ")

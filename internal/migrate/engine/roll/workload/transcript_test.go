@@ -193,13 +193,13 @@ func describeAbsences(absences []roll.Absence, say func(string, ...any)) {
 
 // putBack prints what a cleanup would put back after the last observation.
 func (p *player) putBack(string) (string, error) {
-	stuck := map[health.Ref]bool{}
+	stuck := map[string]bool{}
 	for _, a := range p.absences {
-		stuck[a.Workload] = a.Stuck
+		stuck[a.Subject] = a.Stuck
 	}
 
 	text := "nothing can be put back"
-	for _, plan := range planPutBacks(p.ledger, p.seen, stuck, map[health.Ref]attempt{}) {
+	for _, plan := range planPutBacks(p.ledger, p.seen, stuck, map[string]attempt{}) {
 		text = fmt.Sprintf("close %s, and delete %s", strings.Join(plan.avoid, ", "), plan.pods[0].Name)
 	}
 
