@@ -20,6 +20,8 @@ type Acceptance struct {
 	Until   time.Time `json:"until,omitzero"` // exclusive: midnight UTC after the last day
 	// Values takes the place of Until in an acceptance of [Finding.Accept].
 	Values string `json:"values,omitempty"`
+	// Keep means that a run makes the finding's edit of an add-on again after each update. It covers no finding of which that is impossible.
+	Keep bool `json:"keep,omitempty"`
 	// BlankSubject means that the file has the key subject without a value, as after a variable that was not set.
 	BlankSubject bool `json:"-"`
 }
@@ -29,15 +31,27 @@ func (f Finding) Accept(reason string) Acceptance {
 	return Acceptance{ID: f.ID, Subject: f.Subject, Reason: reason, Values: cmp.Or(f.Values, f.Observed)}
 }
 
-// findAcceptance returns the acceptance that covers f, or nil. Earlier releases report MU753 as MU750.
-func findAcceptance(f Finding, accepted []Acceptance, now time.Time) *Acceptance {
+// Keep is [Finding.Accept] for an edit of an add-on that a run is to make again.
+func (f Finding) Keep(reason string) Acceptance {
+	a := f.Accept(reason)
+	a.Keep = true
+	return a
+}
+
+// findAcceptance returns the acceptance that covers f, or nil. One that keeps an edit wins. Earlier releases report MU753 as MU750.
+func findAcceptance(f Finding, accepted []Acceptance, now time.Time) (found *Acceptance) {
 	for _, a := range accepted {
 		isAbout := (a.ID == f.ID || a.ID == harmfulDrift && f.ID == harmfulOwn) && (a.Subject == "" || a.Subject == f.Subject)
-		if isAbout && (now.Before(a.Until) || a.Values != "" && a.Values == cmp.Or(f.Values, f.Observed)) {
+		isValid := now.Before(a.Until) || a.Values != "" && a.Values == cmp.Or(f.Values, f.Observed)
+		switch {
+		case !isAbout || !isValid:
+		case a.Keep && f.CanBeMadeAgain:
 			return &a
+		case !a.Keep && found == nil:
+			found = &a
 		}
 	}
-	return nil
+	return found
 }
 
 // ReadAcceptances reads a file of acceptances:
@@ -47,6 +61,7 @@ func findAcceptance(f Finding, accepted []Acceptance, now time.Time) *Acceptance
 //	  subject: atlas.k8s.local   # optional; default: any subject
 //	  reason: ports are closed to all but nodes
 //	  until: 2027-03-31
+//	  keep: true                 # optional, and only for MU750; see [Acceptance.Keep]
 //
 // Each needs a reason and a last day (UTC). An error names the entry.
 func ReadAcceptances(data []byte) ([]Acceptance, error) {
@@ -56,6 +71,7 @@ func ReadAcceptances(data []byte) ([]Acceptance, error) {
 			Subject string `yaml:"subject"`
 			Reason  string `yaml:"reason"`
 			Until   string `yaml:"until"`
+			Keep    bool   `yaml:"keep"`
 		} `yaml:"accept"`
 	}
 	file, err := strictyaml.Decode[document](data, "a file of accepted findings")
@@ -74,12 +90,15 @@ func ReadAcceptances(data []byte) ([]Acceptance, error) {
 		if a.Reason == "" {
 			return nil, fmt.Errorf("%s: reason is missing; write why the finding is acceptable", where)
 		}
+		if a.Keep && a.ID != harmfulDrift {
+			return nil, fmt.Errorf("%s: keep is only for an edit of an add-on, whose finding is %s; remove it", where, harmfulDrift)
+		}
 		last, err := time.Parse(time.DateOnly, a.Until)
 		if err != nil {
 			return nil, fmt.Errorf("%s: until is %q; give the last valid day, such as 2027-03-31", where, a.Until)
 		}
 		hasSubject := i < len(nodes.Accept) && !nodes.Accept[i].Subject.IsZero()
-		all = append(all, Acceptance{ID: a.ID, Subject: a.Subject, Reason: a.Reason, Until: last.AddDate(0, 0, 1), BlankSubject: hasSubject && a.Subject == ""})
+		all = append(all, Acceptance{ID: a.ID, Subject: a.Subject, Reason: a.Reason, Until: last.AddDate(0, 0, 1), Keep: a.Keep, BlankSubject: hasSubject && a.Subject == ""})
 	}
 	return all, nil
 }

@@ -37,6 +37,8 @@ type Finding struct {
 	IsChoice bool `json:"-"`
 	// IsImpossible means that kOps or the cloud refuses the finding's change, so that accepting it does not help.
 	IsImpossible bool `json:"-"`
+	// CanBeMadeAgain means that the finding is about an edit of an add-on that a run can make again after the update.
+	CanBeMadeAgain bool `json:"-"`
 	// Row is set if the finding is about what instances have, and new ones would lack.
 	Row InstanceRow `json:"-"`
 }

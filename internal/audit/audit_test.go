@@ -378,6 +378,22 @@ func TestAnAcceptedFindingStaysAndDoesNotCount(t *testing.T) {
 	}
 }
 
+// An operator who wants to keep an edit has not agreed to lose it.
+func TestKeepCoversOnlyAnEditThatCanBeMadeAgain(t *testing.T) {
+	accepted, err := ReadAcceptances([]byte("accept:\n- {id: MU750, reason: x, until: 2027-01-01}\n- {id: MU750, keep: true, reason: x, until: 2027-01-01}\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	now := accepted[0].Until.Add(-time.Hour)
+	if a := findAcceptance(Finding{ID: harmfulDrift, CanBeMadeAgain: true}, accepted, now); a == nil || !a.Keep {
+		t.Errorf("an edit that can be made again has the acceptance %+v", a)
+	}
+	if a := findAcceptance(Finding{ID: harmfulDrift}, accepted[1:], now); a != nil {
+		t.Errorf("another change has the acceptance %+v", a)
+	}
+}
+
 func TestReadAcceptancesRefusesWhatNobodyCouldMean(t *testing.T) {
 	tests := []struct{ name, data, want string }{
 		{"no yaml", "accept: [", "read the accepted findings"},
@@ -385,6 +401,7 @@ func TestReadAcceptancesRefusesWhatNobodyCouldMean(t *testing.T) {
 		{"unknown field", "accept:\n- {id: MU310, reasn: x}\n", "reasn"},
 		{"unknown id", "accept:\n- {id: MU999, reason: x, until: 2027-01-01}\n", "entry 1 (MU999): no finding has this ID"},
 		{"no reason", "accept:\n- {id: MU310, until: 2027-01-01}\n", "entry 1 (MU310): reason is missing"},
+		{"keep for another finding", "accept:\n- {id: MU310, keep: true, reason: x, until: 2027-01-01}\n", "entry 1 (MU310): keep is only for an edit of an add-on"},
 		{"no end", "accept:\n- {id: MU310, reason: x}\n", `until is ""; give the last valid day`},
 	}
 	for _, tt := range tests {

@@ -60,10 +60,11 @@ type Drift struct {
 	Resource string
 	// Text describes the change, with the old and the new value.
 	Text string
-	// Values, IsChoice, IsImpossible and Row are as in a [Finding].
+	// Values, IsChoice, IsImpossible, CanBeMadeAgain and Row are as in a [Finding].
 	Row                    InstanceRow
 	Values                 string
 	IsChoice, IsImpossible bool
+	CanBeMadeAgain         bool
 
 	Harmless, OfMigration bool
 	// Fix says how to keep today's state.
@@ -83,7 +84,7 @@ func (d Drift) findingID() string {
 
 // IsAccepted reports whether an acceptance covers the change's finding.
 func (d Drift) IsAccepted(accepted []Acceptance, now time.Time) bool {
-	return findAcceptance(Finding{ID: d.findingID(), Subject: d.Resource, Observed: d.Text, Values: d.Values}, accepted, now) != nil
+	return findAcceptance(Finding{ID: d.findingID(), Subject: d.Resource, Observed: d.Text, Values: d.Values, CanBeMadeAgain: d.CanBeMadeAgain}, accepted, now) != nil
 }
 
 // checkPreviews reports what kOps's previews have shown.
@@ -111,6 +112,7 @@ func checkPreviews(in Input, r *Report) {
 		} else {
 			f := block(d.findingID(), d.Resource, d.Text, d.Fix)
 			f.Values, f.IsChoice, f.IsImpossible, f.Row = d.Values, d.IsChoice, d.IsImpossible, d.Row
+			f.CanBeMadeAgain = d.CanBeMadeAgain
 		}
 	}
 	if text := p.DescribeRestoredLifetimes(); text != "" {

@@ -60,7 +60,7 @@ func TestEditsThatWereGivenUpAreRestoredOnAnotherMachine(t *testing.T) {
 	s.wantAddonEdits(edits, true)
 	oldImages := s.addonImages()
 
-	approval := s.giveUpEverything()
+	approval := s.answerEverything("change")
 	s.do(0, "approve")
 	lastScreen := s.migrateUntil("")
 	s.wantAddonEdits(edits, false)
@@ -102,11 +102,11 @@ func TestEditsThatWereGivenUpAreRestoredOnAnotherMachine(t *testing.T) {
 	s.wantSecretOnlyInPrivateFiles()
 }
 
-// giveUpEverything answers change to every question, starts the migration, and returns the screen of its first approval.
-func (s *setup) giveUpEverything() string {
+// answerEverything gives one answer to every question, starts the migration, and returns the screen of its first approval.
+func (s *setup) answerEverything(answer string) string {
 	term := s.inTerminal(slices.Concat([]string{"migrate", "--kops-before", os.Getenv("KOPS_BEFORE")}, quickly)...)
 	for !strings.HasPrefix(term.Expect(`^What shall Muster do|^Type the cluster's name`), "Type") {
-		term.Type("change\n")
+		term.Type(answer + "\n")
 	}
 	wantOneScreen(s.T, term.Lines(), "As you have decided")
 	term.Type(s.name + "\n")

@@ -34,6 +34,9 @@ func cautionAboutDecisions(a runstate.Account) caution {
 		specs := lists.Union(nil, lists.Map(a.Kept, func(d runstate.Decision) string { return d.Subject }))
 		parts = append(parts, "Muster first edits "+humanize.Count(len(specs), "spec"))
 	}
+	if len(a.MadeAgain) > 0 {
+		parts = append(parts, "Muster makes "+humanize.Count(len(a.MadeAgain), "edit")+" of add-ons again after each update")
+	}
 	if len(a.LeftAlone) > 0 {
 		parts = append(parts, "updates leave "+strings.Join(a.LeftAlone, ", ")+" alone")
 	}

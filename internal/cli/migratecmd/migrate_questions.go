@@ -46,6 +46,9 @@ func (m *migration) askOrRefuse(ctx context.Context, v verdict.Verdict) error {
 			return m.refuse(v)
 		case answer == keepAnswer:
 			kept = append(kept, q)
+			for _, f := range q.MadeAgain {
+				m.accepted = append(m.accepted, f.Keep(answered))
+			}
 			for _, f := range q.Unfixed {
 				m.accepted = append(m.accepted, f.Accept(answered))
 			}
@@ -97,7 +100,7 @@ func printQuestion(w io.Writer, width int, q change.Question) (answers []string)
 	fmt.Fprintln(w)
 	switch edit := q.DescribeEdit(); {
 	case edit != "" && len(q.Unfixed) > 0:
-		offer(keepAnswer, fmt.Sprintf("Keep what the spec has a field for, and let the update undo %s. Muster saves the object first. %s",
+		offer(keepAnswer, fmt.Sprintf("Keep what can be kept, and let the update undo %s. Muster saves the object first. %s",
 			humanize.Count(len(q.Unfixed), "other edit"), edit))
 	case edit != "":
 		offer(keepAnswer, "Keep today's state. "+edit)

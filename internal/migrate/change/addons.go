@@ -43,9 +43,10 @@ func (r *Reviewer) readAddons(ctx context.Context) error {
 	return nil
 }
 
-// tryAddons returns what kOps would make of the objects that it applies after an update, and the add-ons that it cannot apply.
-func (r *Reviewer) tryAddons(ctx context.Context, update preview.Result) (outcomes map[addondiff.ID]addondiff.Outcome, stuck []drift.StuckAddon) {
-	outcomes = map[addondiff.ID]addondiff.Outcome{}
+// tryAddons returns what kOps would make of the objects that it applies after an update, which of their edits could be made again, and the
+// add-ons that kOps cannot apply.
+func (r *Reviewer) tryAddons(ctx context.Context, update preview.Result) (outcomes map[addondiff.ID]addondiff.Outcome, remakes drift.Remakes, stuck []drift.StuckAddon) {
+	outcomes, remakes = map[addondiff.ID]addondiff.Outcome{}, drift.Remakes{}
 	manifests := r.cluster().NextManifests(update)
 	redefined := r.redefinedGroups(manifests)
 
@@ -63,6 +64,9 @@ func (r *Reviewer) tryAddons(ctx context.Context, update preview.Result) (outcom
 
 		afterwards := r.tryManifest(ctx, a, next, redefined)
 		maps.Copy(outcomes, afterwards)
+		if changes {
+			maps.Copy(remakes, r.tryRemakes(ctx, a, next, afterwards))
+		}
 
 		found := drift.StuckAddons(a, next, afterwards)
 		if len(found) == 0 && a.Behind && !isDNSController {
@@ -70,7 +74,7 @@ func (r *Reviewer) tryAddons(ctx context.Context, update preview.Result) (outcom
 		}
 		stuck = append(stuck, found...)
 	}
-	return outcomes, stuck
+	return outcomes, remakes, stuck
 }
 
 // tryManifest returns the outcomes of a manifest's objects. It leaves out those of which today's API server cannot tell.

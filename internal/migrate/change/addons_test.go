@@ -63,7 +63,7 @@ func TestWhichUnappliedAddonsStopARun(t *testing.T) {
 		a.Live = map[addondiff.ID]addondiff.Object{a.Objects[0].ID(): a.Objects[0]}
 
 		r := Reviewer{Seen: &observe.Cluster{}, Spec: &cluster.Cluster{}, addons: []addondiff.Addon{a}, tester: liveaddons.NewTester(answeringAPI{c.refusal})}
-		_, stuck := r.tryAddons(t.Context(), preview.Result{})
+		_, _, stuck := r.tryAddons(t.Context(), preview.Result{})
 		if len(stuck) != 1 || !strings.Contains(stuck[0].Text, c.text) || stuck[0].StopsARun != c.stops {
 			t.Errorf("%s: got %+v", what, stuck)
 		}

@@ -54,6 +54,9 @@ func (r *planReview) describeTriedFix(b *remedy.Blocker) string {
 
 func (r *planReview) describeLackOfAFix(b *remedy.Blocker) string {
 	sentences := []string{"Muster knows no fix that keeps today's state"}
+	if b.Remake.IsPossible {
+		sentences = []string{"Muster knows no fix in the spec"}
+	}
 	if r.editor == nil {
 		sentences = []string{"pass kOps " + r.Seen.Version + " with --kops-before, so that Muster can look for a fix"}
 	}
@@ -62,7 +65,13 @@ func (r *planReview) describeLackOfAFix(b *remedy.Blocker) string {
 	if r.mayBeAskedFor(b.Change) {
 		sentences = append(sentences, "If an edit of the spec asks for the change, you can revert that edit")
 	}
-	sentences = append(sentences, consequenceOf(b.Change))
+	if b.Remake.IsPossible {
+		const keep = "To keep the edit, accept this finding with keep: true, and Muster makes the edit again after each update"
+		sentences = append(sentences, keep, "If you accept it without that, an update undoes the edit")
+	} else {
+		sentences = append(sentences, describeRemakeObstacle(b.Change)...)
+		sentences = append(sentences, consequenceOf(b.Change))
+	}
 
 	if b.IsSaved() {
 		sentences = append(sentences, WillBeSaved)

@@ -27,9 +27,9 @@ func GivenUp(changes []drift.Change) []runstate.Decision {
 
 // GivenUp returns the decision of an operator who has accepted a finding. A zero forecast does not know the finding's field.
 func (f Forecast) GivenUp(finding audit.Finding) runstate.Decision {
-	b, isChange := lists.Find(f.blockers, func(b *remedy.Blocker) bool { return b.Checksum() == finding.Values })
+	c, isChange := f.ChangeOf(finding.Values)
 	if isChange {
-		return GivenUp([]drift.Change{b.Change})[0]
+		return GivenUp([]drift.Change{c})[0]
 	}
 	return runstate.Decision{Subject: nameSubject(finding.Subject), Change: finding.Observed}
 }

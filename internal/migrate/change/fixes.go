@@ -69,6 +69,7 @@ func driftOf(c drift.Change) audit.Drift {
 	return audit.Drift{
 		Resource: c.Resource.Address(), Text: text, Values: c.Checksum(), Row: row,
 		Harmless: !c.Blocks(), OfMigration: c.OfMigration, IsChoice: !c.ThreatensData(), IsImpossible: c.IsImpossible(),
+		CanBeMadeAgain: c.Remake.IsPossible,
 	}
 }
 

@@ -21,7 +21,9 @@ type Question struct {
 	// LeaveAlone is the type of resource for a lifecycle override that keeps today's state; empty if an edit of the spec does, or no fix
 	// has passed its trial.
 	LeaveAlone string
-	// Unfixed are the findings that no fix ends. An operator who keeps the others agrees to these.
+	// MadeAgain are the edits of an add-on that the spec cannot hold, and that a run can make again after each update.
+	MadeAgain []audit.Finding
+	// Unfixed are the findings that Muster cannot keep. An operator who keeps the others agrees to these.
 	Unfixed []audit.Finding
 	// Remarks say why other fixes have failed, one sentence each.
 	Remarks []string
@@ -41,7 +43,7 @@ type Question struct {
 }
 
 // CanKeep reports whether Muster can keep today's state, or a part of it.
-func (q Question) CanKeep() bool { return len(q.fixes) > 0 }
+func (q Question) CanKeep() bool { return len(q.fixes)+len(q.MadeAgain) > 0 }
 
 // belongsTo reports whether a question about one finding is a part of another.
 func (q Question) belongsTo(other Question) bool {
@@ -50,17 +52,18 @@ func (q Question) belongsTo(other Question) bool {
 }
 
 func (q Question) hasFixOf(other Question) bool {
-	return q.CanKeep() && slices.ContainsFunc(other.fixes, q.fixes[0].Is)
+	return len(q.fixes) > 0 && slices.ContainsFunc(other.fixes, q.fixes[0].Is)
 }
 
 // add adds a question about one finding.
 func (q *Question) add(part Question) {
 	q.Findings = append(q.Findings, part.Findings...)
+	q.MadeAgain = append(q.MadeAgain, part.MadeAgain...)
 	q.Unfixed = append(q.Unfixed, part.Unfixed...)
 	q.Remarks = lists.Union(q.Remarks, part.Remarks)
 	q.CanChange = q.CanChange && part.CanChange
 	maps.Copy(q.lostEdits, part.lostEdits)
-	if !part.CanKeep() || part.hasFixOf(*q) {
+	if len(part.fixes) == 0 || part.hasFixOf(*q) {
 		return
 	}
 
@@ -110,7 +113,10 @@ func (f Forecast) questionAbout(finding audit.Finding, t shell.Target) Question 
 	}
 
 	switch {
+	case b.Fix == nil && b.Remake.Works():
+		q.MadeAgain = []audit.Finding{finding}
 	case b.Fix == nil:
+		q.Remarks = append(q.Remarks, describeRemakeObstacle(b.Change)...)
 		q.Unfixed = []audit.Finding{finding}
 	case b.Fix.Edit == nil:
 		q.fixes, q.LeaveAlone = []remedy.Fix{*b.Fix}, b.Fix.LeaveAlone

@@ -43,7 +43,7 @@ func (q Question) Statements() (all []Statement) {
 	return all
 }
 
-// DescribeEdit says in whole sentences how Muster edits the spec to keep today's state; empty if it does not.
+// DescribeEdit says in whole sentences what Muster edits to keep today's state, in the spec or in the cluster; empty if nothing.
 func (q Question) DescribeEdit() string {
 	var sentences []string
 	if len(q.copiedTo) > 0 {
@@ -52,6 +52,14 @@ func (q Question) DescribeEdit() string {
 	}
 	if !q.edit.IsZero() {
 		sentences = append(sentences, "Muster makes this edit, which stays after a rollback: "+q.edit.String())
+	}
+	if len(q.MadeAgain) > 0 {
+		edits := "your edit"
+		if len(q.Findings) > 1 {
+			edits = humanize.Count(len(q.MadeAgain), "edit")
+		}
+		sentences = append(sentences, "Muster makes "+edits+" again after each update, before it replaces a node, and restarts the pods that started in between.",
+			"After the run, kOps's next change of the add-on can undo that.")
 	}
 
 	return strings.Join(sentences, " ")

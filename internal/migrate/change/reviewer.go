@@ -138,7 +138,7 @@ func (r *Reviewer) judge(ctx context.Context, u Update, result preview.Result) (
 	}
 
 	a := Answer{Result: result, update: u, cluster: r.cluster()}
-	a.cluster.Outcomes, a.Stuck = r.tryAddons(ctx, result)
+	a.cluster.Outcomes, a.cluster.Remakes, a.Stuck = r.tryAddons(ctx, result)
 	a.Changes = a.cluster.Changes(result)
 	return a, nil
 }

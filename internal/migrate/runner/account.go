@@ -2,7 +2,6 @@ package runner
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -13,8 +12,10 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
+	"github.com/muster-dev/muster/internal/migrate/change/drift"
 	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/executor/keptedits"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/shell"
@@ -30,11 +31,35 @@ func (a Agreement) decisions(forecast change.Forecast) (d runstate.Decisions) {
 
 	for _, accepted := range a.Accepted {
 		f := audit.Finding{ID: accepted.ID, Subject: accepted.Subject, Observed: accepted.Observed, Values: accepted.Values}
-		if f.IsForTheOperatorToJudge() {
+		if f.IsForTheOperatorToJudge() && !accepted.Keep {
 			d.GivenUp = append(d.GivenUp, forecast.GivenUp(f))
 		}
 	}
+
+	d.MadeAgain = change.MadeAgain(a.keptEdits(forecast))
 	return d
+}
+
+// keptEdits returns the edits of add-ons that the run is to make again. There are none in a zero forecast.
+func (a Agreement) keptEdits(forecast change.Forecast) (kept []drift.Change) {
+	for _, accepted := range a.Accepted {
+		c, isChange := forecast.ChangeOf(accepted.Values)
+		if accepted.Keep && isChange {
+			kept = append(kept, c)
+		}
+	}
+	return kept
+}
+
+// checkKeptEdits refuses a migration whose user could not make an edit again that the operator wants to keep.
+func (r *Runner) checkKeptEdits() error {
+	for _, c := range r.agreementWith(nil).keptEdits(r.verdict.Forecast) {
+		if !c.Remake.Works() {
+			const next = "run Muster as a user who may, or accept the finding without keep"
+			return &reconcile.RefusedError{Why: "your edit of " + c.Resource.Address() + " cannot be kept, because " + c.Remake.Obstacle + "; " + next}
+		}
+	}
+	return nil
 }
 
 // Account returns the account with which a migration would begin. It lacks the copies, which a run makes, and is zero for any other run.
@@ -48,12 +73,12 @@ func (r *Runner) Account() (runstate.Account, error) {
 	return runstate.Account{Decisions: decisions, LeftAlone: kops.LeftAlone(strings.Join(r.request.Overrides, ","))}, err
 }
 
-// beginAccount implements [reconcile.Config.Begin]. It saves every object whose edits the operator has given up, because not every executor
+// beginAccount implements [reconcile.Config.Begin]. It saves every object whose edits an update would undo, because not every executor
 // sees them again before they are undone, and Muster deletes dns-controller itself.
 func (r *Runner) beginAccount(ctx context.Context) error {
 	if r.verdict != nil {
 		forecast := r.verdict.Forecast
-		return kopsupdate.Save(ctx, r.env, forecast.Copies(), r.agreement.decisions(forecast))
+		return kopsupdate.Save(ctx, r.env, forecast.Copies(), r.agreement.keptEdits(forecast), r.agreement.decisions(forecast))
 	}
 
 	// The journal lacks the agreement if an earlier release has begun the run. Every run must be able to end without that file.
@@ -85,7 +110,7 @@ func ReadSavedEdits(ctx context.Context, st store.Store, run runstate.Record) (a
 				continue
 			}
 
-			c, err := readCopy(ctx, st, runstate.SavedKey(run.Plan.Problem.Cluster, run.ID, saved.Copy))
+			c, err := keptedits.ReadCopy(ctx, st, runstate.SavedKey(run.Plan.Problem.Cluster, run.ID, saved.Copy))
 			if err != nil {
 				edits.Err = fmt.Errorf("read the copy of %s: %w", object, err)
 				continue
@@ -95,28 +120,6 @@ func ReadSavedEdits(ctx context.Context, st store.Store, run runstate.Record) (a
 		all = append(all, edits)
 	}
 	return all
-}
-
-func readCopy(ctx context.Context, st store.Store, key string) (c addondiff.Copy, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-
-	const restore = "restore its previous version"
-	object, err := st.Get(ctx, key)
-	switch {
-	case errors.Is(err, store.ErrDenied):
-		const next = "a copy may have secrets, so use the credentials with which you run kops, and not those of the read-only policy"
-		return c, &store.Error{Where: store.Where(st, key), What: "access denied", Next: next, Err: err}
-	case errors.Is(err, store.ErrNotFound):
-		return c, &store.Error{Where: store.Where(st, key), What: "the file was deleted", Next: restore, Err: err}
-	case err != nil:
-		return c, err
-	}
-
-	if json.Unmarshal(object.Data, &c) != nil || c.Object.ID().Name == "" { // the decoder's error may quote a secret
-		return c, &store.Error{Where: store.Where(st, key), What: "the file is damaged", Next: restore}
-	}
-	return c, nil
 }
 
 // PlanRestorations gives each saved object what makes its edits again in the cluster as it is now, or else an error. It changes nothing.

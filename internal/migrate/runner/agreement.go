@@ -110,7 +110,9 @@ func (r *Runner) agreementWith(edits []SpecEdit) Agreement {
 
 	for _, f := range r.verdict.Report.Findings {
 		if f.Accepted != nil && f.CanBeAccepted() {
-			a.Accepted = append(a.Accepted, AcceptedFinding{f.Accept(f.Accepted.Reason), f.Observed})
+			acceptance := f.Accept(f.Accepted.Reason)
+			acceptance.Keep = f.Accepted.Keep
+			a.Accepted = append(a.Accepted, AcceptedFinding{acceptance, f.Observed})
 		}
 	}
 	return a

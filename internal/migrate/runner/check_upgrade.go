@@ -178,6 +178,12 @@ func (r *Runner) previewWithKops(ctx context.Context) error {
 		return fmt.Errorf("could not check %w; nothing was changed, so fix that, and run the same command again", err)
 	}
 
+	if !r.request.DryRun { // whose user may only read
+		if err := r.checkKeptEdits(); err != nil {
+			return err
+		}
+	}
+
 	r.setUpgrade()
 	if executor, runsKops := r.config.Executor.(*kopsexec.Executor); runsKops {
 		executor.HoldUpdatesTo(r.verdict.Forecast.Shown)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -27,6 +28,11 @@ const TerraformFlag = "terraform"
 // moduleAddress matches module.kops, module.a.Module.b and module.kops["prod"].
 var moduleAddress = regexp.MustCompile(`^(module\.[\pL_][\pL\pN_-]*(\[(\d+|"[^"]*")\])?(\.|$))+$`)
 
+// objectAddress matches an object in the cluster, such as ConfigMap/kube-system/coredns.
+var objectAddress = regexp.MustCompile(`^[A-Z]\w*/`)
+
+func isTerraformAddress(address string) bool { return !objectAddress.MatchString(address) }
+
 // checkTerraform refuses options that do not fit the plan, or each other.
 func (o Options) checkTerraform(p plan.Problem) error {
 	t, via := o.Terraform, p.Via
@@ -44,7 +50,7 @@ func (o Options) checkTerraform(p plan.Problem) error {
 		return inputErrorf("--terraform-module needs --terraform-root: the directory of the root module that calls %s", t.Module)
 	case t.Binary != "" && o.TargetDir == "":
 		return inputErrorf("--terraform needs --target-dir: the directory that kops update cluster --target=terraform writes to (its --out)")
-	case o.OperatorApplies(via) && len(o.Allow) > 0:
+	case o.OperatorApplies(via) && slices.ContainsFunc(o.Allow, isTerraformAddress):
 		return inputErrorf("--allow-change needs --terraform; if you apply the steps yourself, pass it to muster terraform check")
 	}
 

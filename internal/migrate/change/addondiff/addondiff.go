@@ -124,14 +124,7 @@ func (a Addon) Lost(next Manifest, outcomes map[ID]Outcome) (edits []Edit) {
 
 // lostInObject returns the lost edits of an object that both manifests have. There are none if kOps cannot apply the object.
 func (a Addon) lostInObject(id ID, today, next Object, outcomes map[ID]Outcome) []Edit {
-	live := a.Live[id]
-	outcome, isKnown := outcomes[id]
-	switch {
-	case a.IsRecreated(next):
-		outcome = Outcome{Object: next}
-	case !isKnown:
-		outcome = Predict(live, next)
-	}
+	outcome := a.After(next, outcomes)
 	if outcome.Refusal != nil {
 		return nil
 	}

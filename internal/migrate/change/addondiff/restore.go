@@ -20,6 +20,8 @@ type Copy struct {
 	Manifest Object `json:"manifest,omitempty"`
 	// Edits are the paths of the edits. There are none if a person has created the object.
 	Edits []Path `json:"edits,omitempty"`
+	// Addon is the name of the object's add-on.
+	Addon string `json:"addon,omitempty"`
 }
 
 // CopiesOf returns a copy of each object that has some of the edits. An object that somebody has deleted has none.
@@ -35,7 +37,7 @@ func CopiesOf(all []Addon, edits []Edit) (copies []Copy) {
 			continue
 		}
 
-		c := Copy{Object: all[i].Live[id], Manifest: all[i].Object(id)}
+		c := Copy{Object: all[i].Live[id], Manifest: all[i].Object(id), Addon: all[i].Name}
 		if c.Manifest != nil {
 			c.Edits = paths[id]
 		}
@@ -71,7 +73,7 @@ type Restoration struct {
 
 // Restore returns what gives a live object the edits of its copies, which are in the order in which they were made. Of two edits of one
 // field, the later one counts. live is nil if the object does not exist.
-func Restore(copies []Copy, live Object) (r Restoration) {
+func Restore(copies []Copy, live Object) Restoration {
 	latest := copies[len(copies)-1]
 	switch {
 	case live == nil && latest.Manifest == nil:
@@ -80,6 +82,12 @@ func Restore(copies []Copy, live Object) (r Restoration) {
 		return Restoration{LeftOut: []string{"all edits, because the object no longer exists"}}
 	}
 
+	restored, leftOut := restoreFields(copies, live)
+	return Restoration{Patch: patchBetween(nil, live.fields(), restored), LeftOut: leftOut}
+}
+
+// restoreFields returns the [Object.fields] of an object with the edits of its copies.
+func restoreFields(copies []Copy, live Object) (_ any, leftOut []string) {
 	restored, isDone := live.fields(), map[string]bool{}
 	for _, c := range slices.Backward(copies) {
 		for _, path := range c.Edits {
@@ -91,15 +99,13 @@ func Restore(copies []Copy, live Object) (r Restoration) {
 			v := versions{manifest: c.Manifest.fields(), saved: c.Object.fields(), now: restored, by: managersOf(c.Object)}
 			edited, err := v.restore(path)
 			if err != nil {
-				r.LeftOut = append(r.LeftOut, path.String()+", because "+err.Error())
+				leftOut = append(leftOut, path.String()+", because "+err.Error())
 				continue
 			}
 			restored = edited
 		}
 	}
-
-	r.Patch = patchBetween(nil, live.fields(), restored)
-	return r
+	return restored, leftOut
 }
 
 // withoutAddon returns an object that can be created, and that belongs to no add-on.

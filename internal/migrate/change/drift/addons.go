@@ -73,7 +73,9 @@ func (j judge) lostEdits() (all []Change) {
 		}
 
 		for _, e := range a.Lost(next, j.Outcomes) {
-			all = append(all, changeOfAddon(e))
+			c := changeOfAddon(e)
+			c.Remake = j.Remakes.of(e)
+			all = append(all, c)
 		}
 	}
 	return all

@@ -45,6 +45,7 @@ type Change struct {
 	IsRefused bool
 	// AddonEdit is set if the resource is an object in the cluster, which somebody has edited there.
 	AddonEdit *addondiff.Edit
+	Remake    Remake
 	// NodeSetting is set if the resource is something that nodes have, and that their replacements would lack.
 	NodeSetting *audit.NodeSetting
 	// InstanceLoss is the same for what the cloud has attached to instances.

@@ -33,6 +33,8 @@ type Cluster struct {
 	Addons []addondiff.Addon
 	// Outcomes are what the API server makes of the objects of their next manifests. It may lack any of them.
 	Outcomes map[addondiff.ID]addondiff.Outcome
+	// Remakes says which of the edits that would be undone can be made again. Default none.
+	Remakes Remakes
 	// Credentials are those that the operator has asked to replace.
 	Credentials []kops.CredentialChange
 }

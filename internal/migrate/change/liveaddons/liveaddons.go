@@ -85,6 +85,16 @@ func Get(ctx context.Context, api API, like addondiff.Object) (addondiff.Object,
 	return newClient(api).getObject(ctx, like)
 }
 
+// PathOf returns the path of a live object in the API.
+func PathOf(ctx context.Context, api API, live addondiff.Object) (string, error) {
+	id := live.ID()
+	collection, err := newClient(api).collection(ctx, live.APIVersion(), id.Kind, id.Namespace)
+	if err == nil && collection == "" {
+		err = fmt.Errorf("the API server lacks the kind %s", id.Kind)
+	}
+	return path.Join(collection, id.Name), err
+}
+
 // A reader reads the add-ons of one cluster, once.
 type reader struct {
 	*client

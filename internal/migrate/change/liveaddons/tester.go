@@ -62,6 +62,18 @@ func (t *Tester) Outcome(ctx context.Context, a addondiff.Addon, next addondiff.
 	return outcome
 }
 
+// TryEdit asks the API server whether a live object could be changed into another. Both results are false if it gives no answer.
+func (t *Tester) TryEdit(ctx context.Context, live, edited addondiff.Object) (isRefused, isDenied bool) {
+	deniedBefore := len(t.untried)
+	outcome, isAnswered := t.patch(ctx, live, addondiff.PatchTo(live, edited))
+	if isAnswered {
+		return outcome.Refusal != nil, false
+	}
+
+	collection, _ := t.collection(ctx, live.APIVersion(), live.ID().Kind, live.ID().Namespace) // the object was read from it
+	return false, t.unpatchable[collection] || len(t.untried) > deniedBefore
+}
+
 // apply returns an outcome without a repair. live is nil if the object does not exist.
 func (t *Tester) apply(ctx context.Context, live, next addondiff.Object) addondiff.Outcome {
 	predicted := addondiff.Predict(live, next)

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/executor/keptedits"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -38,7 +39,7 @@ func (e *Executor) finalStep(s plan.Planned) step.Step {
 	return final.Then(step.Step{Changes: restartChanges})
 }
 
-func (e *Executor) finalActions(_ context.Context, w step.Snapshot, s plan.Planned) (actions []reconcile.Action, _ error) {
+func (e *Executor) finalActions(ctx context.Context, w step.Snapshot, s plan.Planned) (actions []reconcile.Action, _ error) {
 	switch k := e.finalKops(s); {
 	case k == nil, e.env.IsDoneInThisProcess(finalUpdate) && !w.IncludeDone:
 	case e.terraform == nil:
@@ -46,6 +47,13 @@ func (e *Executor) finalActions(_ context.Context, w step.Snapshot, s plan.Plann
 	case e.endsRollbacks(s) && slices.Contains(e.env.Steps, terraform.ControlPlaneStep(false)):
 		actions = append(actions, e.finalApplyAction(s))
 	}
+
+	edits, err := keptedits.AtEnd(ctx, e.env, s)
+	if err != nil {
+		return nil, err
+	}
+	actions = append(actions, edits...)
+
 	if e.env.Problem.To == cluster.None && !s.Reverts {
 		actions = append(actions, e.nothingToReplaceAction())
 	}
@@ -156,6 +164,9 @@ func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned,
 		logf("kOps lists this again after applying it: " + preview.Describe(drift.Resources(left)))
 	}
 	if err := e.restoreLifetimes(ctx, after.Changes, logf); err != nil {
+		return err
+	}
+	if err := keptedits.MakeAgain(ctx, e.env, s, logf); err != nil {
 		return err
 	}
 	return e.env.AwaitAddons(ctx, s, logf)

@@ -1,10 +1,13 @@
 package kopsexec
 
 import (
+	"context"
 	"maps"
 
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
 	"github.com/muster-dev/muster/internal/migrate/executor/karpenterexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/keptedits"
 	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/podnetwork"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -39,8 +42,19 @@ func (e *Executor) assembleSteps(floatingIPs floatingip.Config) step.Table {
 	podnetwork.Extend(steps, e.env, e.replacer)
 	e.pinEtcd(steps)
 	e.keepNodes(steps)
+	e.keepEdits(steps)
 	e.awaitReplacedNodes(steps)
 	return steps
+}
+
+// keepEdits ends each step in which kOps may apply an add-on with making the kept edits again.
+func (e *Executor) keepEdits(steps step.Table) {
+	makeAgain := func(ctx context.Context, _ step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
+		return keptedits.AfterStep(ctx, e.env, s)
+	}
+	for id, s := range steps {
+		steps[id] = s.Then(step.Step{Actions: makeAgain})
+	}
 }
 
 // stepOf returns a step of the run. Whichever is the last also completes the run.

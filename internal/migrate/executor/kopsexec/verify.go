@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/executor/keptedits"
 	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -45,6 +46,9 @@ func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile
 func (e *Executor) rebuildAction(ctx context.Context, w step.Snapshot, s plan.Planned, b reconcile.UnverifiedAction) (reconcile.Action, error) {
 	if e.env.ViaTerraform() && b.ID == terraformexec.WaitedForOperator {
 		return reconcile.Action{ID: b.ID}, nil // the step's own actions follow, with their gates
+	}
+	if b.ID == keptedits.AfterStepID || b.ID == keptedits.AtEndID {
+		return reconcile.Action{ID: b.ID}, nil
 	}
 	if a, ok := e.replacer.Rebuild(w, s, b); ok {
 		return a, nil

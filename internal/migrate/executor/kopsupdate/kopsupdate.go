@@ -4,7 +4,7 @@
 // leaves open. So every update of a run goes through this package, which
 //
 //   - previews it first, and stops at a change that package shown does not know,
-//   - saves each object in the cluster whose edits it would undo,
+//   - saves each object in the cluster whose edits it would undo, for the operator or for package keptedits,
 //   - keeps the AMIs and the images' digests as they were when the run began, and
 //   - passes the lifecycle overrides of the cluster and of the operator.
 package kopsupdate

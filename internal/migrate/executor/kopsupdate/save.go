@@ -1,10 +1,12 @@
 package kopsupdate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -14,22 +16,47 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/executor/keptedits"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
-// Save stores some copies, and then adds them to the run's account with some decisions. ctx is as for [reconcile.RecordDecisions].
+// Save stores some copies, makes the run keep some of their edits, and then adds the copies to the run's account with some decisions. ctx
+// is as for [reconcile.RecordDecisions].
 //
 // A copy's key follows from its contents, so no later copy replaces it.
-func Save(ctx context.Context, env *step.Env, copies []addondiff.Copy, decisions runstate.Decisions) error {
+func Save(ctx context.Context, env *step.Env, copies []addondiff.Copy, kept []drift.Change, decisions runstate.Decisions) error {
 	for _, c := range copies {
 		saved := runstate.SavedObject{Object: c.Object.ID().String(), Copy: c.Name(), At: time.Now().UTC().Truncate(time.Second)}
-		if err := putCopy(ctx, env, c); err != nil {
+		err := putCopy(ctx, env, c)
+		if err == nil {
+			err = keepEdits(ctx, env, c, kept)
+		}
+		if err != nil {
 			return fmt.Errorf("nothing was updated, because that would undo an edit of %s, and the object could not be saved: %w", saved.Object, err)
 		}
 		decisions.Saved = append(decisions.Saved, saved)
 	}
 	return reconcile.RecordDecisions(ctx, decisions)
+}
+
+// keepEdits makes the run keep those of some edits that a copy has.
+func keepEdits(ctx context.Context, env *step.Env, c addondiff.Copy, kept []drift.Change) error {
+	var paths []addondiff.Path
+	for _, edit := range kept {
+		if edit.AddonEdit.Object.String() == c.Object.ID().String() {
+			paths = append(paths, edit.AddonEdit.Path)
+		}
+	}
+	if len(paths) == 0 {
+		return nil
+	}
+
+	record, err := keptedits.Read(ctx, env)
+	if err != nil {
+		return err
+	}
+	return record.Add(ctx, c, paths)
 }
 
 func putCopy(ctx context.Context, env *step.Env, c addondiff.Copy) error {
@@ -48,12 +75,27 @@ func putCopy(ctx context.Context, env *step.Env, c addondiff.Copy) error {
 	return err
 }
 
-// saveEdits saves the objects whose edits the update would undo. The account gets those edits, and the changes that the update makes
-// although they were not shown.
+// saveEdits saves the objects whose edits the update would undo. The account gets those edits, as kept or as given up, and the changes
+// that the update makes although they were not shown.
 func (p Previewed) saveEdits(ctx context.Context, unseen []drift.Change) error {
-	var givenUp []drift.Change
+	record, err := p.readKeptEdits(ctx)
+	if err != nil {
+		return err
+	}
+	if len(record.Objects) > 0 && !p.IsUrgent(ctx) {
+		record.NoteMissingEdits(ctx)
+	}
+	if err := p.checkKeptEdits(ctx, record); err != nil {
+		return err
+	}
+
+	var kept, givenUp []drift.Change
 	for _, c := range p.Changes {
-		if c.AddonEdit != nil {
+		switch {
+		case c.AddonEdit == nil:
+		case record.Keeps(c.AddonEdit.Object) && c.Remake.IsPossible:
+			kept = append(kept, c)
+		case !record.Has(*c.AddonEdit): // otherwise a rollback tries it all the same
 			givenUp = append(givenUp, c)
 		}
 	}
@@ -63,7 +105,46 @@ func (p Previewed) saveEdits(ctx context.Context, unseen []drift.Change) error {
 		}
 	}
 
-	return Save(ctx, p.Env, p.Copies(), runstate.Decisions{GivenUp: change.GivenUp(givenUp)})
+	return Save(ctx, p.Env, p.Copies(), kept, runstate.Decisions{MadeAgain: change.MadeAgain(kept), GivenUp: change.GivenUp(givenUp)})
+}
+
+// readKeptEdits returns the run's record of them. A rollback goes on without it, and says so when it would make the edits again.
+func (u Update) readKeptEdits(ctx context.Context) (*keptedits.Record, error) {
+	record, err := keptedits.Read(ctx, u.Env)
+	if u.Rollback {
+		return record, nil
+	}
+	return record, err
+}
+
+// checkKeptEdits fails if a migration's update would undo a kept edit that could not be made again, unless the operator gives that up.
+func (p Previewed) checkKeptEdits(ctx context.Context, record *keptedits.Record) error {
+	for _, c := range p.Changes {
+		isKept := c.AddonEdit != nil && record.Has(*c.AddonEdit)
+		if p.Rollback || !isKept || c.Remake.Works() {
+			continue
+		}
+
+		object, why := c.Resource.Address(), cmp.Or(c.Remake.Obstacle, "the update would delete the object")
+		if !slices.Contains(p.Env.AllowedChanges, object) {
+			return fmt.Errorf("nothing was updated, because your edit of %s could not be made again afterwards: %s; remove the cause and resume, or %s",
+				object, why, keptedits.DescribeGivingUp(object))
+		}
+		if err := record.GiveUp(ctx, object, why); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withoutKeptEdits returns some changes without the edits of the objects that the operator keeps. A migration still stops for a new one
+// that it cannot make again.
+func (p Previewed) withoutKeptEdits(ctx context.Context, changes []drift.Change) ([]drift.Change, error) {
+	record, err := p.readKeptEdits(ctx)
+	isKept := func(c drift.Change) bool {
+		return c.AddonEdit != nil && record.Keeps(c.AddonEdit.Object) && (c.Remake.Works() || p.Rollback)
+	}
+	return slices.DeleteFunc(changes, isKept), err
 }
 
 // SaveEdits saves the objects whose edits the update would undo, for a step in which Terraform applies the add-ons. Such a run needs

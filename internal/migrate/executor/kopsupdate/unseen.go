@@ -106,7 +106,8 @@ func (p Previewed) compare(ctx context.Context) (record *shown.Record, unseen []
 	if err != nil {
 		return nil, nil, err
 	}
-	return record, p.Unseen(record, p.precision(record)), nil
+	unseen, err = p.withoutKeptEdits(ctx, p.Unseen(record, p.precision(record)))
+	return record, unseen, err
 }
 
 // newReviewer returns the reviewer of the update.

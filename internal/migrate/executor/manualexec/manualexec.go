@@ -25,6 +25,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/executor/keptedits"
 	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/executor/webhookcheck"
@@ -144,7 +145,23 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 	if e.cfg.Env != nil && len(actions) > 0 {
 		names, err = loadbalancer.MoveNames(ctx, e.cfg.Env, s)
 	}
-	return slices.Concat(names, actions, e.finalActions(s)), err
+	if err != nil {
+		return nil, err
+	}
+
+	edits, err := e.keptEditsActions(ctx, s)
+	return slices.Concat(names, actions, edits, e.finalActions(s)), err
+}
+
+// keptEditsActions returns what makes the kept edits of add-ons again after a step. No final task changes an add-on.
+func (e *Executor) keptEditsActions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
+	switch {
+	case e.cfg.Env == nil:
+		return nil, nil
+	case s.Last:
+		return keptedits.AtEnd(ctx, e.cfg.Env, s)
+	}
+	return keptedits.AfterStep(ctx, e.cfg.Env, s)
 }
 
 // stepActions returns one action, which waits until the operator has applied the step; none if the step is done.

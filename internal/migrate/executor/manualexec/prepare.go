@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
+	"github.com/muster-dev/muster/internal/migrate/executor/keptedits"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/executor/webhookcheck"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -18,7 +19,7 @@ import (
 )
 
 // prepare does what Muster does itself in a run whose commands the operator types: it guards etcd, saves the edits of add-ons
-// that the step would undo, and waits for the add-ons before nodes are replaced.
+// that the step would undo, and makes the kept ones again and waits for the add-ons before nodes are replaced.
 func (c Cluster) prepare(ctx context.Context, s plan.Planned, logf func(string)) error {
 	if err := c.guardEtcd(ctx, s, logf); err != nil {
 		return err
@@ -31,8 +32,12 @@ func (c Cluster) prepare(ctx context.Context, s plan.Planned, logf func(string))
 			return err
 		}
 	}
-	if c.Kube == nil || s.ID.Replaces() == "" {
+	if s.ID.Replaces() == "" {
 		return nil
+	}
+
+	if err := keptedits.MakeAgain(ctx, c.Env, s, logf); err != nil || c.Kube == nil {
+		return err
 	}
 	return c.AwaitAddons(ctx, s, logf)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/executor/bootprobe"
+	"github.com/muster-dev/muster/internal/migrate/executor/keptedits"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
@@ -83,6 +84,9 @@ func (r *roller) Run(ctx context.Context) error {
 	}
 	if r.ControlPlane && len(r.Journal.Terminating) > 0 && len(r.Journal.Unfinished) > 0 {
 		return r.Roll.Run(ctx) // what follows came before the termination, and the API may be down
+	}
+	if err := keptedits.MakeAgain(r.sup.Recording(ctx), r.env, r.run.Step, r.run.Log); err != nil {
+		return err
 	}
 	if err := r.env.AwaitAddons(ctx, r.run.Step, r.run.Log); err != nil {
 		return err

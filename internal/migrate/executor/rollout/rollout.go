@@ -10,6 +10,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -26,8 +27,8 @@ const (
 	// Timeout bounds the wait for an add-on that marks Nodes or is recreated. The control plane applies add-ons once a minute, and records
 	// one only when its objects are healthy.
 	Timeout = 15 * time.Minute
-	// patience bounds the wait for everything else. Such an add-on may have been unhealthy before, and validation judges its pods.
-	patience = 3 * time.Minute
+	// Patience bounds the wait for everything else. Such an add-on may have been unhealthy before, and validation judges its pods.
+	Patience = 3 * time.Minute
 
 	requestTimeout = time.Minute
 )
@@ -58,7 +59,7 @@ func (a Addons) Await(ctx context.Context, logf func(string)) error {
 			return fmt.Errorf("wait for the add-ons: %w", err)
 		case waited >= Timeout:
 			return fmt.Errorf("%s after %s, so new nodes might fail or have to be replaced again; see: muster explain MU754", pending, humanize.Duration(Timeout))
-		case waited >= patience && (a.Optional || !required), retry.IsPermanent(err):
+		case waited >= Patience && (a.Optional || !required), retry.IsPermanent(err):
 			logf("continuing, although " + pending)
 			return nil
 		case pending != logged:
@@ -70,6 +71,28 @@ func (a Addons) Await(ctx context.Context, logf func(string)) error {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// HasApplied reports whether the control plane has recorded today's manifest of an add-on, after which it does not apply that again. It
+// helps an add-on that is stuck, as [Addons.Await] does.
+func (a Addons) HasApplied(ctx context.Context, name string, logf func(string)) (bool, error) {
+	channel, err := a.channel(ctx)
+	if err != nil {
+		return false, err
+	}
+	unapplied, err := a.unappliedOf(ctx, channel)
+	if err != nil {
+		return false, err
+	}
+
+	if !slices.ContainsFunc(unapplied, func(addon addons.Addon) bool { return addon.Name == name }) {
+		return true, nil
+	}
+	if err := a.deleteWorkloadsWithOtherSelectors(ctx, unapplied, logf); err != nil {
+		return false, err
+	}
+	_, err = a.advanceDeployments(ctx, logf) // kOps may not record an add-on whose rollout is stuck
+	return false, err
 }
 
 // advance observes once, and helps rollouts that are stuck. It describes the most important thing that is pending, or returns "".

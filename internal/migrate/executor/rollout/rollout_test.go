@@ -51,10 +51,10 @@ func TestAwait(t *testing.T) {
 		fails        bool
 	}{
 		"an add-on is applied":                     {outdated: "coredns.addons.k8s.io", appliedAfter: time.Minute, waits: time.Minute},
-		"an add-on is never applied":               {outdated: "coredns.addons.k8s.io", waits: patience},
+		"an add-on is never applied":               {outdated: "coredns.addons.k8s.io", waits: Patience},
 		"one that marks Nodes is applied late":     {outdated: "networking.cilium.io", appliedAfter: 10 * time.Minute, waits: 10 * time.Minute},
 		"one that marks Nodes is never applied":    {outdated: "networking.cilium.io", waits: Timeout, fails: true},
-		"a rollback goes on without it":            {outdated: "networking.cilium.io", optional: true, waits: patience},
+		"a rollback goes on without it":            {outdated: "networking.cilium.io", optional: true, waits: Patience},
 		"dns-controller is left to its own checks": {outdated: "dns-controller.addons.k8s.io"},
 	} {
 		t.Run(name, func(t *testing.T) {

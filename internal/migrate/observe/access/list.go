@@ -169,7 +169,7 @@ func (j Job) changes() []Use {
 			allow("delete", core, "pods"),
 		}},
 		// RBAC cannot allow a dry run alone, so this leaves out what is outside kube-system, and the roles.
-		{Purpose: "try the next manifests of the add-ons in a server-side dry run", Rules: []Rule{
+		{Purpose: "try the add-ons' next manifests in a server-side dry run, and make kept edits again", Rules: []Rule{
 			allow("patch", core, "configmaps serviceaccounts services").in(kubeSystem),
 			allow("patch", apps, "daemonsets deployments statefulsets").in(kubeSystem),
 			allow("patch", policy, "poddisruptionbudgets").in(kubeSystem),

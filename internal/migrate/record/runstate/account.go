@@ -49,6 +49,8 @@ func SavedKey(cluster, run, name string) string {
 type Decisions struct {
 	// Kept are the fields of the spec that Muster has edited to keep today's state. No rollback undoes those edits.
 	Kept []Decision `json:"kept,omitempty"`
+	// MadeAgain are the edits of add-ons that the run makes again after each update. One that is given up later is no longer among them.
+	MadeAgain []Decision `json:"madeAgain,omitempty"`
 	// GivenUp are the changes that updates make, although the migration does not need them or they may do harm.
 	GivenUp []Decision `json:"givenUp,omitempty"`
 	// Saved has the copies of each object in the order in which they were made.
@@ -56,13 +58,21 @@ type Decisions struct {
 }
 
 // IsZero reports whether nothing was decided.
-func (d Decisions) IsZero() bool { return len(d.Kept)+len(d.GivenUp)+len(d.Saved) == 0 }
+func (d Decisions) IsZero() bool {
+	return len(d.Kept)+len(d.MadeAgain)+len(d.GivenUp)+len(d.Saved) == 0
+}
 
 // Without returns the decisions that some earlier ones lack.
 func (d Decisions) Without(earlier Decisions) (rest Decisions) {
 	for _, kept := range d.Kept {
 		if !slices.Contains(earlier.Kept, kept) {
 			rest.Kept = lists.Union(rest.Kept, []Decision{kept})
+		}
+	}
+
+	for _, edit := range d.MadeAgain {
+		if !slices.Contains(earlier.MadeAgain, edit) {
+			rest.MadeAgain = lists.Union(rest.MadeAgain, []Decision{edit})
 		}
 	}
 
@@ -96,6 +106,9 @@ func NewDecisionNote(d Decisions) DecisionNote {
 	var parts []string
 	if len(d.Kept) > 0 {
 		parts = append(parts, "kept "+nameAll(d.Kept, 0))
+	}
+	if len(d.MadeAgain) > 0 {
+		parts = append(parts, "kept in the cluster "+nameAll(d.MadeAgain, 0))
 	}
 	if len(d.GivenUp) > 0 {
 		parts = append(parts, "gave up "+nameAll(d.GivenUp, 0))
@@ -137,14 +150,23 @@ func AccountOf(entries []journal.Entry) (a Account) {
 			a.LeftAlone = leftAloneBy(start.Flags)
 		case e.Kind != journal.Note:
 		case e.Result == ResultDecisions && e.Decode(&decided) == nil:
-			a.Kept = append(a.Kept, decided.Kept...)
-			a.GivenUp = append(a.GivenUp, decided.GivenUp...)
-			a.Saved = append(a.Saved, decided.Saved...)
+			a.add(decided.Decisions)
 		case e.Result == ResultClusterState && e.Decode(&state) == nil:
 			a.Updated = a.Updated || state.State == UpdateIncomplete || state.State == ManualStep
 		}
 	}
 	return a
+}
+
+func (a *Account) add(later Decisions) {
+	for _, given := range later.GivenUp {
+		a.MadeAgain = slices.DeleteFunc(a.MadeAgain, func(d Decision) bool { return d.Subject == given.Subject && d.Field == given.Field })
+	}
+
+	a.Kept = append(a.Kept, later.Kept...)
+	a.MadeAgain = append(a.MadeAgain, later.MadeAgain...)
+	a.GivenUp = append(a.GivenUp, later.GivenUp...)
+	a.Saved = append(a.Saved, later.Saved...)
 }
 
 func leftAloneBy(flags []journal.Flag) []string {
@@ -162,6 +184,9 @@ const (
 func (a Account) Lines(most int) (lines []string) {
 	if len(a.Kept) > 0 {
 		lines = append(lines, "Kept in the spec, also after a rollback: "+nameAll(a.Kept, most)+".")
+	}
+	if len(a.MadeAgain) > 0 {
+		lines = append(lines, "Kept in the cluster: "+nameAll(a.MadeAgain, most)+". After the run, kOps's next change of the add-on can undo that.")
 	}
 	if len(a.LeftAlone) > 0 {
 		lines = append(lines, "Kept until your own next kops update: all resources of the type "+strings.Join(a.LeftAlone, ", ")+".")
@@ -186,8 +211,17 @@ func (a Account) LinesWithCommand(most int, t shell.Target, run string) []string
 	return lines
 }
 
-// HasEditsToRestore reports whether an update may have undone an edit of a saved object.
-func (a Account) HasEditsToRestore() bool { return a.Updated && len(a.Saved) > 0 }
+// HasEditsToRestore reports whether an update may have undone an edit of a saved object, which the run does not make again.
+func (a Account) HasEditsToRestore() bool {
+	for _, object := range a.SavedObjects() {
+		isAboutIt := func(d Decision) bool { return d.Subject == object }
+		isWhollyKept := slices.ContainsFunc(a.MadeAgain, isAboutIt) && !slices.ContainsFunc(a.GivenUp, isAboutIt)
+		if !isWhollyKept {
+			return a.Updated
+		}
+	}
+	return false
+}
 
 // DescribeSaved returns the words that lead up to [SavedEditsCommand].
 func (a Account) DescribeSaved() string {
