@@ -60,7 +60,7 @@ func (r *terminalRun) stopIn(state runstate.ClusterState, err error) {
 
 var withoutItsNode = &roll.AbsenceError{
 	Why:      "a workload cannot run without its old node",
-	Absences: []roll.Absence{{Failure: roll.Failure{Subject: "StatefulSet shop/db"}, IgnorePods: []string{"shop/db-[0-9]*"}}},
+	Absences: []roll.Absence{{Failure: roll.Failure{Subject: "StatefulSet shop/db"}, IgnorePod: "shop/statefulset/db"}},
 }
 
 const (
@@ -143,7 +143,7 @@ var stops = map[string]struct {
 			r.roll(func(reconcile.Supervisor) error { return withoutItsNode })
 		},
 		aboutAWorkload, calm + "Fix the workload and continue, or go on without it.\n",
-		resume + "\n  without it   muster migrate {{(.|\n)*}}--ignore-pod a/b{{(.|\n)*}}--ignore-pod 'shop/db-[0-9]*'\n  roll back    muster rollback atlas.k8s.local",
+		resume + "\n  without it   muster migrate {{(.|\n)*}}--ignore-pod a/b{{(.|\n)*}}--ignore-pod shop/statefulset/db\n  roll back    muster rollback atlas.k8s.local",
 	},
 	"a workload that stays down": {
 		plan.StepRollWorkers, func(r *terminalRun) { r.stopIn(runstate.WorkloadDown, withoutItsNode) },

@@ -106,7 +106,11 @@ func (r *Reader) Owner(ctx context.Context, ref health.Ref) (Owner, error) {
 	}
 
 	var scale struct{ Spec struct{ Replicas int } }
-	if err := decode(ctx, r.get(path, "scale"), &scale); err != nil {
+	err = decode(ctx, r.get(path, "scale"), &scale)
+	switch {
+	case apierrors.IsNotFound(err):
+		return owner, nil
+	case err != nil:
 		return Owner{}, fmt.Errorf("read the scale of %s: %w", ref, err)
 	}
 	owner.Wanted, owner.HasReplicas = scale.Spec.Replicas, true

@@ -72,6 +72,8 @@ type decider struct {
 	// asked has the pods that the drains want to evict, and draining the nodes of those drains.
 	asked    map[podID]bool
 	draining map[string]bool
+	// waitsAsAWhole has the nodes that evict nothing yet; see [queued.needsAnothersTurn].
+	waitsAsAWhole map[string]bool
 	// returning has the workloads whose evicted pods are on their way back.
 	returning map[health.Ref]bool
 	// reports has what each workload waits for.
@@ -118,7 +120,7 @@ func newDecider(rules Rules, l *ledger, o *observation) *decider {
 	d := &decider{
 		Rules: rules, observation: o,
 		decision: decision{ledger: l.clone(), reads: map[read]bool{}, evictable: map[podID]bool{}, heldUp: map[string]bool{}},
-		entries:  map[health.Ref]*entry{}, asked: map[podID]bool{}, draining: map[string]bool{},
+		entries:  map[health.Ref]*entry{}, asked: map[podID]bool{}, draining: map[string]bool{}, waitsAsAWhole: map[string]bool{},
 		returning: map[health.Ref]bool{}, reports: map[health.Ref][]report{}, tallies: map[*entry]*tally{},
 	}
 

@@ -50,9 +50,9 @@ func (d *decider) takeTurns() {
 			queue = append(queue, queued{turns[p.workload], m, p})
 		}
 
-		waitsAsAWhole := d.nodes[name].isReplacedLater() && !begun[name] && slices.ContainsFunc(queue, queued.needsAnothersTurn)
+		d.waitsAsAWhole[name] = d.nodes[name].isReplacedLater() && !begun[name] && slices.ContainsFunc(queue, queued.needsAnothersTurn)
 		for _, q := range queue {
-			q.advance(waitsAsAWhole)
+			q.advance(d.waitsAsAWhole[name])
 		}
 	}
 }
@@ -420,7 +420,7 @@ func (d *decider) evictPodsWithoutMoves() {
 		for _, id := range drain.pods {
 			p := d.pods[id]
 			switch {
-			case moving[id]:
+			case moving[id], d.waitsAsAWhole[drain.node]:
 				continue
 			case p == nil: // it is gone, unless it is newer than the observation
 				d.evictable[id] = !d.now.Before(drain.listed)
