@@ -108,7 +108,8 @@ func TestOnlyWhatAReleaseWouldBreakForbidsASurge(t *testing.T) {
 
 const database = `{"spec": {"replicas": 3, "updateStrategy": {"rollingUpdate": {"partition": 1}}, "volumeClaimTemplates": [{"metadata": {"name": "data"}}],
 	"template": {"metadata": {"labels": {"app": "db"}}, "spec": {
-		"priorityClassName": "high", "volumes": [{"name": "tls", "secret": {"secretName": "tls"}}, {"name": "extra", "configMap": {"name": "extra", "optional": true}}],
+		"priorityClassName": "high", "priority": 1000, "preemptionPolicy": "Never",
+		"volumes": [{"name": "tls", "secret": {"secretName": "tls"}}, {"name": "extra", "configMap": {"name": "extra", "optional": true}}],
 		"affinity": {"podAntiAffinity": {}},
 		"initContainers": [{"name": "migrate", "image": "migrate:2", "args": ["--all"]}],
 		"containers": [{"name": "db", "image": "db:2", "command": ["postgres"], "ports": [{"hostPort": 5432}], "readinessProbe": {},
@@ -150,6 +151,9 @@ func TestATrialRunsNothingGetsNoTrafficAndMountsNoClaim(t *testing.T) {
 	}
 	if trial.Labels["app"] != "" || trial.OwnerReferences != nil || trial.Spec.PriorityClassName != "" || trial.Spec.Affinity.PodAntiAffinity != nil {
 		t.Errorf("the trial may pass for a pod of the application: %+v", trial)
+	}
+	if trial.Spec.Priority != nil || trial.Spec.PreemptionPolicy != nil {
+		t.Errorf("admission refuses these fields without their class: %+v", trial.Spec)
 	}
 }
 

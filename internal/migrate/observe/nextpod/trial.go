@@ -41,6 +41,7 @@ func Trial(next *corev1.Pod, name string, place Place) *corev1.Pod {
 	spec.RestartPolicy, spec.TerminationGracePeriodSeconds = corev1.RestartPolicyNever, new(int64(0))
 	spec.ActiveDeadlineSeconds = new(int64(trialLifetime.Seconds()))
 	spec.Hostname, spec.Subdomain, spec.PriorityClassName, spec.SchedulerName = "", "", "", ""
+	spec.Priority, spec.PreemptionPolicy = nil, nil // which admission refuses unless they are those of the class
 	spec.ReadinessGates, spec.SchedulingGates, spec.ResourceClaims, spec.TopologySpreadConstraints = nil, nil, nil, nil
 
 	// An init container that fails would keep the kubelet from trying the others.
