@@ -29,20 +29,11 @@ type Admission struct {
 
 // Admit asks whether a pod could be created today. It fails only if the API server gives no answer.
 func (r *Reader) Admit(ctx context.Context, p *corev1.Pod) (Admission, error) {
-	admission, err := r.dryRun(ctx, p, "")
+	admission, err := r.dryRunAsCreator(ctx, p)
 	if err != nil {
 		return Admission{}, err
 	}
 
-	// A policy may keep people from creating pods, and let controllers do so. An administrator may ask in a controller's name.
-	controller := controllerUsers[kindOfController(p)]
-	isPolicy := strings.Contains(admission.Refusal, "denied") && !admission.Temporary
-	if isPolicy && controller != "" {
-		second, err := r.dryRun(ctx, p, "system:serviceaccount:kube-system:"+controller)
-		if err == nil && second.Denied == nil {
-			admission = second
-		}
-	}
 	if admission.Refusal != "" {
 		return admission, nil
 	}
@@ -61,6 +52,21 @@ func (r *Reader) Admit(ctx context.Context, p *corev1.Pod) (Admission, error) {
 	}
 
 	return admission, nil
+}
+
+// dryRunAsCreator asks in the name of the pod's controller, as an administrator may, and otherwise in the user's own. A policy may keep
+// people from creating pods, or may exempt administrators, so the two answers can differ either way.
+func (r *Reader) dryRunAsCreator(ctx context.Context, p *corev1.Pod) (Admission, error) {
+	controller := controllerUsers[kindOfController(p)]
+	if controller != "" && !r.cannotImpersonate.Load() {
+		admission, err := r.dryRun(ctx, p, "system:serviceaccount:kube-system:"+controller)
+		if admission.Denied == nil {
+			return admission, err
+		}
+		r.cannotImpersonate.Store(true)
+	}
+
+	return r.dryRun(ctx, p, "")
 }
 
 // controllerUsers are the ServiceAccounts with which the controller manager creates pods.

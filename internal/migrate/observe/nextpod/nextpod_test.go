@@ -1,6 +1,7 @@
 package nextpod
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -171,6 +172,7 @@ func TestOnlyARefusalThatOutlastsThePredecessorCounts(t *testing.T) {
 	const (
 		quota  = `pods "db-1" is forbidden: exceeded quota: compute, requested: pods=1,requests.cpu=1, used: pods=2,requests.cpu=%s, limited: pods=2,requests.cpu=2`
 		policy = `admission webhook "policy.example.com" denied the request: people may not create pods`
+		noRole = `serviceaccounts "statefulset-controller" is forbidden: User "ada" cannot impersonate resource "serviceaccounts"`
 	)
 	type status struct {
 		code            int
@@ -180,16 +182,18 @@ func TestOnlyARefusalThatOutlastsThePredecessorCounts(t *testing.T) {
 		create, createAsController, secret status
 		refusal                            string
 	}{
-		"the name is taken":         {create: status{409, "AlreadyExists", `pods "db-1" already exists`}},
-		"a full quota":              {create: status{403, "Forbidden", fmt.Sprintf(quota, "2")}},
-		"a quota that was lowered":  {create: status{403, "Forbidden", fmt.Sprintf(quota, "2500m")}, refusal: "exceeded quota"},
-		"no dry runs":               {create: status{400, "BadRequest", `admission webhook "x" does not support dry run`}},
-		"no permission":             {create: status{403, "Forbidden", `pods is forbidden: User "ada" cannot create resource "pods"`}},
-		"Pod Security":              {create: status{403, "Forbidden", `pods "db-1" is forbidden: violates PodSecurity "restricted:latest"`}, refusal: "PodSecurity"},
-		"a policy against people":   {create: status{400, "", policy}},
-		"a policy against all":      {create: status{400, "", policy}, createAsController: status{400, "", policy}, refusal: "denied the request"},
-		"a Secret is gone":          {secret: status{404, "NotFound", `secrets "tls" not found`}, refusal: `"tls" not found`},
-		"no permission for Secrets": {secret: status{403, "Forbidden", `secrets "tls" is forbidden: User "ada" cannot get resource "secrets"`}},
+		"the name is taken":           {create: status{409, "AlreadyExists", `pods "db-1" already exists`}},
+		"a full quota":                {create: status{403, "Forbidden", fmt.Sprintf(quota, "2")}},
+		"a quota that was lowered":    {create: status{403, "Forbidden", fmt.Sprintf(quota, "2500m")}, refusal: "exceeded quota"},
+		"no dry runs":                 {create: status{400, "BadRequest", `admission webhook "x" does not support dry run`}},
+		"no permission":               {create: status{403, "Forbidden", `pods is forbidden: User "ada" cannot create resource "pods"`}},
+		"Pod Security":                {create: status{403, "Forbidden", `pods "db-1" is forbidden: violates PodSecurity "restricted:latest"`}, refusal: "PodSecurity"},
+		"a policy against people":     {create: status{400, "", policy}, createAsController: status{code: 201}},
+		"a policy against all":        {create: status{400, "", policy}, createAsController: status{400, "", policy}, refusal: "denied the request"},
+		"a policy that spares people": {createAsController: status{400, "", policy}, refusal: "denied the request"},
+		"no impersonation":            {create: status{400, "", policy}, createAsController: status{403, "Forbidden", noRole}, refusal: "denied the request"},
+		"a Secret is gone":            {secret: status{404, "NotFound", `secrets "tls" not found`}, refusal: `"tls" not found`},
+		"no permission for Secrets":   {secret: status{403, "Forbidden", `secrets "tls" is forbidden: User "ada" cannot get resource "secrets"`}},
 	} {
 		api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			var answer status
@@ -199,7 +203,7 @@ func TestOnlyARefusalThatOutlastsThePredecessorCounts(t *testing.T) {
 			case r.Method == http.MethodGet && (r.URL.Query().Get("includeObject") != "None" || !strings.Contains(r.Header.Get("Accept"), "as=Table")):
 				t.Errorf("%s: %s asks for the values of an object", name, r.URL)
 			case r.Header.Get("Impersonate-User") == "system:serviceaccount:kube-system:statefulset-controller":
-				answer = test.createAsController
+				answer = cmp.Or(test.createAsController, test.create)
 			case r.Method == http.MethodPost:
 				answer = test.create
 			case path.Base(r.URL.Path) == "tls":

@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -26,6 +27,8 @@ type Reader struct {
 	api rest.Interface
 	// discovered has the []metav1.APIResource of each API version of a custom resource.
 	discovered sync.Map
+	// cannotImpersonate is true once the user has been denied a request in a controller's name.
+	cannotImpersonate atomic.Bool
 }
 
 // NewReader returns a reader. It makes no request.
