@@ -33,7 +33,7 @@ import (
 )
 
 // ControlPlane is a cluster's API on loopback: etcd, kube-apiserver, and the controllers that affect a roll. There is no
-// scheduler and no kubelet; the booter emulates nodes.
+// kubelet, and only [StartWithScheduler] adds a scheduler; the booter emulates nodes.
 type ControlPlane struct {
 	Addr     string // of the API server
 	Admin    string // kubeconfig of an administrator
@@ -57,11 +57,27 @@ func Start(t *testing.T, cluster string, ca *testca.Authority) *ControlPlane {
 func StartWithWorkloads(t *testing.T, cluster string) *ControlPlane {
 	t.Helper()
 
-	return start(t, cluster, nil, "TaintNodesByCondition", "deployment-controller,replicaset-controller,statefulset-controller,job-controller,"+
-		"disruption-controller,resourcequota-controller,serviceaccount-controller")
+	return start(t, cluster, nil, "TaintNodesByCondition", workloadControllers)
 }
 
-func start(t *testing.T, cluster string, ca *testca.Authority, disabledPlugins, controllers string) *ControlPlane {
+const workloadControllers = "deployment-controller,replicaset-controller,statefulset-controller,job-controller," +
+	"disruption-controller,resourcequota-controller,serviceaccount-controller"
+
+// StartWithScheduler is [StartWithWorkloads] with the scheduler, and with the controllers that follow pods. As in a cluster of kOps, each
+// controller has its own ServiceAccount. The caller plays the kubelets.
+func StartWithScheduler(t *testing.T, cluster string) *ControlPlane {
+	t.Helper()
+	const controllers = workloadControllers + ",endpointslice-controller,garbage-collector-controller,persistentvolume-binder-controller," +
+		"root-ca-certificate-publisher-controller"
+	scheduler := filepath.Join(filepath.Dir(fixture.Env(t, "KUBE_APISERVER")), "kube-scheduler")
+
+	c := start(t, cluster, nil, "TaintNodesByCondition", controllers, "--use-service-account-credentials")
+	Run(t, scheduler, "--kubeconfig="+c.Admin, "--leader-elect=false", "--secure-port=0")
+
+	return c
+}
+
+func start(t *testing.T, cluster string, ca *testca.Authority, disabledPlugins, controllers string, controllerFlags ...string) *ControlPlane {
 	t.Helper()
 	etcdBinary, apiServer, controllerManager := fixture.Env(t, "ETCD"), fixture.Env(t, "KUBE_APISERVER"), fixture.Env(t, "KUBE_CONTROLLER_MANAGER")
 	dir := t.TempDir()
@@ -100,8 +116,8 @@ func start(t *testing.T, cluster string, ca *testca.Authority, disabledPlugins, 
 		t.Fatal(err)
 	}
 	c.awaitReady(t)
-	Run(t, controllerManager, "--kubeconfig="+c.Admin, "--controllers="+controllers,
-		"--leader-elect=false", "--secure-port=0", "--node-monitor-grace-period=2m")
+	Run(t, controllerManager, append(controllerFlags, "--kubeconfig="+c.Admin, "--controllers="+controllers,
+		"--leader-elect=false", "--secure-port=0", "--node-monitor-grace-period=2m")...)
 	c.prepare(t)
 	return c
 }
