@@ -118,6 +118,11 @@ type Group struct {
 	Suspended []string `json:"suspended,omitempty"`
 	// Enlarged is true while Muster has the group launch an instance more than Desired.
 	Enlarged bool `json:"enlarged,omitempty"`
+	// Replacing has the IDs of the workers whose replacements Muster has added to the group, so that they stay in its load balancers.
+	// They count as detached, and Min, Max and Desired are the group's own.
+	Replacing []string `json:"-"`
+	// HasBalancers is true if an Auto Scaling group is attached to a target group or a Classic Load Balancer.
+	HasBalancers bool `json:"-"`
 	// Karpenter launches its instances. It has no ID, and its template is the nodeup script in the state store.
 	Karpenter bool `json:"karpenter,omitempty"`
 	// FixedVersion is true if an Auto Scaling group names its launch template version by number, as kOps's Terraform does. kOps

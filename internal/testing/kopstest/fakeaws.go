@@ -70,6 +70,8 @@ type FakeGroup struct {
 	SavedSize int `json:",omitempty"`
 	// EnlargedFrom is the Size before Enlarge, until Shrink; otherwise 0.
 	EnlargedFrom int `json:",omitempty"`
+	// Replacing has the old instances from AddReplacement until RemoveSurplus. Size counts their replacements too.
+	Replacing []string `json:",omitempty"`
 	// StrictCheck is true from TightenHealthCheck until Shrink.
 	StrictCheck bool `json:",omitempty"`
 	// LaunchFailure keeps the group from launching instances, which it has tried FailedLaunches times. Only a test sets it.
@@ -272,9 +274,10 @@ func (s *FakeState) observe(g FakeGroup) (cloud.Group, error) {
 	if err != nil {
 		return cloud.Group{}, err
 	}
-	size, hash := cmp.Or(g.EnlargedFrom, g.Size), bootconfig.Hash([]byte(now))
+	size, hash := cmp.Or(g.EnlargedFrom, g.Size)-len(g.Replacing), bootconfig.Hash([]byte(now))
 	seen := cloud.Group{
 		Name: g.Name, ID: g.ID, Role: g.Role, Min: size, Max: size, Desired: size, Enlarged: g.EnlargedFrom > 0, Zones: []string{"us-east-1a"},
+		Replacing: g.Replacing, HasBalancers: len(g.Balancers) > 0,
 		OnlyAPITargets: g.Role == cluster.RoleControlPlane && len(s.Balancers) == 1 && s.Balancers[0].Class == "network",
 		Template: cloud.Template{
 			ID: "lt-" + g.Name, Version: strconv.Itoa(g.version()), Hash: hash, Content: hash, Boot: boot,
@@ -286,6 +289,7 @@ func (s *FakeState) observe(g FakeGroup) (cloud.Group, error) {
 			continue
 		}
 		have := cloud.Instance{ID: i.ID, Addr: addr(i.ID), Zone: "us-east-1a", State: "running", Generation: cloud.GenerationNew, Version: strconv.Itoa(i.Version), Detached: i.Detached}
+		have.Detached = have.Detached || slices.Contains(g.Replacing, i.ID)
 		if i.Warm {
 			have.State = "warmed:stopped"
 		}

@@ -179,8 +179,17 @@ func (l *lookup) groupFromASG(g asgtypes.AutoScalingGroup) *group {
 	}
 	out.from, out.version = refOf(spec)
 	out.FixedVersion = out.version != "" && !strings.HasPrefix(out.version, "$")
+	out.HasBalancers = len(out.targets)+len(out.classics) > 0
+
+	e := enlargementOf(g)
+	if len(e.old) > 0 {
+		out.Replacing, out.Min, out.Desired, out.Max = e.old, int(e.min), int(e.desired), int(e.max)
+	}
+	doubled := e.doubled(g)
 	for _, i := range g.Instances {
-		out.machines = append(out.machines, machineFromASGInstance(i))
+		m := machineFromASGInstance(i)
+		m.Detached = m.Detached || slices.Contains(doubled, m.ID)
+		out.machines = append(out.machines, m)
 	}
 	return out
 }

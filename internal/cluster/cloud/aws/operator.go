@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -40,6 +41,8 @@ type Operator struct {
 	iam         *iam.Client
 	cloudwatch  *cloudwatch.Client
 	route53     *route53.Client
+
+	enlarging sync.Mutex // serializes the changes of [tagReplacing]
 }
 
 // defaultPoll is the longest interval at which the effect of a change is polled.

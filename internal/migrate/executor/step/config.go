@@ -43,6 +43,15 @@ type Machines interface {
 	Withhold(ctx context.Context, id string) (leftAPI bool, _ error)
 	// Retire terminates an instance of an enlarged group, which launches no other.
 	Retire(ctx context.Context, group, id string) error
+	// AddReplacement makes a group launch the replacement of an old instance, which stays in the group and its load balancers.
+	// RemoveSurplus restores the group's size, and detaches surplus for that: one of the two, or none if it is empty.
+	AddReplacement(ctx context.Context, group, old string) error
+	RemoveSurplus(ctx context.Context, group, old, surplus string) error
+	// TerminateSurplus is RemoveSurplus, and terminates the replacement.
+	TerminateSurplus(ctx context.Context, group, old, surplus string) error
+	// TargetsOfGroup returns the targets of a group's load balancers, and TargetsBehind those of the load balancer with a DNS name.
+	TargetsOfGroup(ctx context.Context, group string) ([]cloud.TargetGroup, error)
+	TargetsBehind(ctx context.Context, dnsName string) ([]cloud.TargetGroup, error)
 	observe.Diagnostics
 }
 
