@@ -120,6 +120,8 @@ type Probes struct {
 // dns-controller publishes names for.
 type Workloads struct {
 	Pods []Workload
+	// BalancedServices counts the Services that have a load balancer, and LocalServices those of them with externalTrafficPolicy Local.
+	BalancedServices, LocalServices int
 	// Leftovers are read only in DNS mode None.
 	Leftovers []Leftover
 	Gaps      []cloud.Gap

@@ -151,6 +151,41 @@ func (p *Problem) healthCheckMinutes() int {
 
 // rollMinutes estimates the time to replace the workers of some classes: the canaries, and the rest.
 func (p *Problem) rollMinutes(old Classes) (canaries, rest int) {
+	perBatch := limit.PerWorker
+	if p.MusterReplacesWorkers() {
+		perBatch += limit.Successors
+	}
+
+	first, others := p.countBatches(old)
+	firstWaits, otherWaits := p.splitTrafficWaits(first, others)
+	minutes := func(batches, waits int) int {
+		d := time.Duration(batches)*perBatch + time.Duration(waits)*limit.TrafficWait
+		return int(d.Round(time.Minute) / time.Minute)
+	}
+
+	return minutes(first, firstWaits), minutes(others, otherWaits)
+}
+
+// splitTrafficWaits returns how many of the canaries' batches, and of the others, wait for a load balancer. The last target moves late.
+func (p *Problem) splitTrafficWaits(first, others int) (firstWaits, otherWaits int) {
+	if !p.MusterReplacesWorkers() {
+		return 0, 0
+	}
+
+	otherWaits = min(p.TrafficWaits, others)
+	return min(p.TrafficWaits-otherWaits, first), otherWaits
+}
+
+// describeTrafficWaits continues the reason of a step whose estimate includes some waits for load balancers.
+func describeTrafficWaits(waits int) string {
+	if waits == 0 {
+		return ""
+	}
+	return "; its estimate includes " + humanize.Minutes(waits*int(limit.TrafficWait/time.Minute)) + " for the load balancers of applications to use new workers"
+}
+
+// countBatches returns in how many batches the workers of some classes are replaced: the canaries, and the rest.
+func (p *Problem) countBatches(old Classes) (canaries, rest int) {
 	var groups []limit.Progress
 	for _, g := range p.GroupsWithRole(cluster.RoleNode) {
 		n := 0
@@ -164,11 +199,9 @@ func (p *Problem) rollMinutes(old Classes) (canaries, rest int) {
 		together = 1
 	}
 	limits := p.limits()
-	var first, others time.Duration
 	for some := range slices.Chunk(groups, together) {
-		a, b := limit.Estimate(limits, some, limit.PerWorker)
-		first, others = first+a, others+b
+		first, others := limit.Estimate(limits, some, limit.PerWorker)
+		canaries, rest = canaries+int(first/limit.PerWorker), rest+int(others/limit.PerWorker)
 	}
-	minutes := func(d time.Duration) int { return int(d.Round(time.Minute) / time.Minute) }
-	return minutes(first), minutes(others)
+	return canaries, rest
 }

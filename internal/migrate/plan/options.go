@@ -22,6 +22,8 @@ type Options struct {
 	Assumed bool
 	// Nodes holds what a running node shows of cloud-init, by instance group.
 	Nodes map[string]cloudinit.Evidence
+	// BalancedServices counts the Services that have a load balancer, and LocalServices those of them with externalTrafficPolicy Local.
+	BalancedServices, LocalServices int
 	// Shell is how the commands in blockers reach the cluster. Default: by its name alone.
 	Shell shell.Target
 

@@ -93,6 +93,8 @@ type Problem struct {
 	MaxAwayPercent int `json:"maxAwayPercent,omitempty"`
 	// MaxAwayBySpec says that MaxAway follows from the spec's rollingUpdate, since there was no --max-away.
 	MaxAwayBySpec bool `json:"maxAwayBySpec,omitempty"`
+	// TrafficWaits is how often a replacement is expected to wait until a load balancer of an application uses a new target.
+	TrafficWaits int `json:"trafficWaits,omitempty"`
 
 	// OwnRoles means that the operator manages the workers' IAM roles: neither kOps nor a plan changes them.
 	OwnRoles bool `json:"ownRoles,omitempty"`

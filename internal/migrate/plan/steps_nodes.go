@@ -49,10 +49,11 @@ func (p *Problem) updateWorkersSkipIAMStep() Step {
 
 func (p *Problem) replaceCanaryWorkersStep() Step {
 	minutes, _ := p.rollMinutes(allClasses)
+	waits, _ := p.splitTrafficWaits(p.countBatches(allClasses))
 	return Step{
 		ID:    StepCanary,
 		Title: "replace one worker per instance group",
-		Why:   "these canaries show whether new workers join, before the other workers are replaced" + p.describeAddonRollout(Kops),
+		Why:   "these canaries show whether new workers join, before the other workers are replaced" + p.describeAddonRollout(Kops) + describeTrafficWaits(waits),
 		Cost:  Cost{Minutes: minutes},
 		phases: []transition{{
 			text: replaceWorkers().text,
@@ -87,10 +88,11 @@ func (p *Problem) describeAddonRollout(via Executor) string {
 
 func (p *Problem) rollWorkersStep() Step {
 	_, minutes := p.rollMinutes(allClasses)
+	_, waits := p.splitTrafficWaits(p.countBatches(allClasses))
 	return Step{
 		ID:            StepRollWorkers,
 		Title:         "replace the other workers, " + p.describePace(),
-		Why:           "a worker keeps its old configuration until it is replaced",
+		Why:           "a worker keeps its old configuration until it is replaced" + describeTrafficWaits(waits),
 		Cost:          Cost{Replaced: p.workerCount(), Risk: 1, Minutes: minutes},
 		preconditions: []condition{controlPlaneUp, canariesJoined},
 		phases:        []transition{replaceWorkers()},

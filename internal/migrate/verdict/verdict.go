@@ -164,6 +164,9 @@ func (v *Verdict) audit(seen *observe.Cluster, accepted []audit.Acceptance) {
 // findPlan sets the planner's part of the verdict, and adds to the audit's input what the planner has found.
 func (v *Verdict) findPlan(ctx context.Context, seen *observe.Cluster, o Options) {
 	o.Ask.Shell, v.Input.ToKops = v.Input.Shell(), o.Ask.ToKops
+	if w := v.Input.Workloads; w != nil {
+		o.Ask.BalancedServices, o.Ask.LocalServices = w.BalancedServices, w.LocalServices
+	}
 	v.ask = o.Ask
 	if v.Problem, v.Facts, v.PlanErr = seen.Problem(o.Ask); v.PlanErr != nil {
 		v.Problem = observe.ProblemOfSpec(v.Input, o.Ask)

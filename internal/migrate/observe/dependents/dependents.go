@@ -70,11 +70,12 @@ func Read(ctx context.Context, api API, cluster string) (*audit.Workloads, error
 		query.Set("continue", page.Metadata.Continue)
 	}
 	configs, gaps := readConfigs(ctx, api, pods)
-	found, serviceGaps := listAnnotatedServices(ctx, api, cluster)
+	found := &audit.Workloads{Pods: groupPods(pods, configs, cluster), Gaps: gaps}
+	addServices(ctx, api, cluster, found)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return &audit.Workloads{Pods: append(groupPods(pods, configs, cluster), found...), Gaps: append(gaps, serviceGaps...)}, nil
+	return found, nil
 }
 
 // configRef identifies a ConfigMap.

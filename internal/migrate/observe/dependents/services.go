@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
@@ -26,27 +26,33 @@ func publishedNames(annotations map[string]string, of string) (names []string) {
 	return slices.Compact(names)
 }
 
-// listAnnotatedServices returns the Services with DNS annotations. A failure to list them is a gap.
-func listAnnotatedServices(ctx context.Context, api API, of string) (found []audit.Workload, gaps []cloud.Gap) {
+// addServices adds the Services with DNS annotations, and counts those with a load balancer. A failure to list them is a gap.
+func addServices(ctx context.Context, api API, of string, to *audit.Workloads) {
 	query := url.Values{"limit": {pageSize}}
 	for {
-		var page struct {
-			Metadata struct {
-				Continue string `json:"continue"`
-			} `json:"metadata"`
-			Items []metav1.PartialObjectMetadata `json:"items"`
-		}
+		var page corev1.ServiceList
 		if err := api.Get(ctx, "api/v1/services", query, maxPage, &page); err != nil {
-			return found, []cloud.Gap{{What: audit.GapServices, Why: err.Error()}}
+			to.Gaps = append(to.Gaps, cloud.Gap{What: audit.GapServices, Why: err.Error()})
+			return
 		}
+
 		for _, s := range page.Items {
 			if names := publishedNames(s.Annotations, of); len(names) > 0 {
-				found = append(found, audit.Workload{Namespace: s.Namespace, Owner: "Service " + s.Name, Published: names})
+				to.Pods = append(to.Pods, audit.Workload{Namespace: s.Namespace, Owner: "Service " + s.Name, Published: names})
+			}
+
+			if len(s.Status.LoadBalancer.Ingress) == 0 {
+				continue
+			}
+			to.BalancedServices++
+			if s.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal {
+				to.LocalServices++
 			}
 		}
-		if page.Metadata.Continue == "" {
-			return found, nil
+
+		if page.Continue == "" {
+			return
 		}
-		query.Set("continue", page.Metadata.Continue)
+		query.Set("continue", page.Continue)
 	}
 }

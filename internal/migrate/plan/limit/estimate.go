@@ -11,6 +11,11 @@ const (
 
 	// PerWorker is how long one replacement counts against the limit.
 	PerWorker = Boot + Drain + overhead
+
+	// Successors is what Muster adds to a replacement by starting the next pods before it stops the old ones.
+	Successors = 45 * time.Second
+	// TrafficWait is what a replacement adds if it has to wait until a load balancer uses a new target.
+	TrafficWait = 3 * time.Minute
 )
 
 // Progress is how far the replacement of one instance group has got.

@@ -76,6 +76,7 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *
 	p.observeHosts(c, o, a)
 	p.addStepBlockers(c, o)
 	p.SetLimit(c, a.MaxAway)
+	p.TrafficWaits = countTrafficWaits(o.Groups, a)
 	if n := len(p.Starts); n > plan.MaxStarts {
 		return *p.Problem, fmt.Errorf("plan %s: too much is unknown about the cluster (%d possible states, and the limit is %d): %s", p.Cluster, n, plan.MaxStarts, w.describeUnreadableResources())
 	}
