@@ -54,10 +54,16 @@ func (a action) String() string {
 		if a.instance.Karpenter {
 			return fmt.Sprintf("creating a NodeClaim, so that Karpenter launches a replacement for %s in %s", id, a.group)
 		}
+		if a.instance.Balanced {
+			return fmt.Sprintf("launching a replacement for %s in %s", id, a.group)
+		}
 		return fmt.Sprintf("detaching %s from %s: Auto Scaling launches a replacement, and the group's load balancers stop sending traffic to %[1]s", id, a.group)
 	case deregister:
 		if a.instance.StaysRegistered {
 			return "preparing to drain " + id + ", which stays registered with its load balancers until it is terminated"
+		}
+		if a.instance.Balanced {
+			return "asking whether the load balancers of " + a.group + " need " + id
 		}
 		return "deregistering " + id + " from its load balancers"
 	case launchSuccessor:

@@ -81,6 +81,8 @@ type Instance struct {
 	Karpenter bool
 	// StaysRegistered is true if [Cloud.Deregister] leaves the instance in its load balancers.
 	StaysRegistered bool
+	// Balanced is true for a worker whose group has load balancers. The [Cloud] then decides when it leaves them, and says so itself.
+	Balanced bool
 	// Node is nil if the instance has not registered.
 	Node *Node
 	// Target is set for a control-plane instance that the roll keeps out of the API load balancer while it boots.

@@ -86,6 +86,11 @@ func (s *setup) resizeWorkers(p kopstest.FakeAWS, n int) {
 	if err := p.Resize(s.t.Context(), "nodes-a", n); err != nil {
 		s.t.Fatal(err)
 	}
+	for _, id := range running(s.group("nodes-a"))[n:] { // the fake does not scale in by itself
+		if err := p.Terminate(s.t.Context(), id); err != nil {
+			s.t.Fatal(err)
+		}
+	}
 	time.Sleep(5 * time.Second)
 }
 

@@ -35,6 +35,8 @@ type rollCluster struct {
 	notChecked sync.Map
 	// watch follows the evicted pods. It is nil outside a step.
 	watch *workload.Watch
+	// workers keeps workers in the load balancers that need them. It is nil unless the step replaces workers.
+	workers *guardedWorkers
 	// causes has the cluster's reasons for failures that last.
 	causes causeCache
 }
@@ -117,17 +119,19 @@ func (c *rollCluster) reportAPI(ctx context.Context, w step.Snapshot, s roll.Sna
 
 // Drain cordons a node and evicts its pods, retrying errors within DrainWithin. Blocked pods and a denial are definite results.
 func (c *rollCluster) Drain(ctx context.Context, node string, log func(string)) error {
+	return c.drainNode(ctx, node, log, drain.Traffic{})
+}
+
+func (c *rollCluster) drainNode(ctx context.Context, node string, log func(string), balancers drain.Traffic) error {
 	paced := c.watch.BeginDrain(node)
 	defer paced.End()
 
 	began, subject := time.Now(), "drain of "+node
 	deadline := func() time.Time {
-		if heldUp := paced.HeldUp(); heldUp.After(began) {
-			return heldUp.Add(c.DrainWithin)
-		}
-		return began.Add(c.DrainWithin)
+		since := slices.MaxFunc([]time.Time{began, paced.HeldUp(), c.heldUpByTraffic(node)}, time.Time.Compare)
+		return since.Add(c.DrainWithin)
 	}
-	config := drain.Config{Client: c.env.Kube, RetryInterval: min(c.env.Poll, drain.DefaultRetryInterval), Pacer: paced}
+	config := drain.Config{Client: c.env.Kube, RetryInterval: min(c.env.Poll, drain.DefaultRetryInterval), Pacer: paced, Traffic: balancers}
 	config.OnWait = func(line string, first drain.BlockedPod) {
 		c.sup.Awaiting(roll.Wait{Subject: subject, What: line, Budget: first.Budget, Since: began, Until: deadline()})
 	}

@@ -1,6 +1,7 @@
 package replace
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -58,6 +59,9 @@ func (r *Replacer) newRoller(s plan.Planned, sup reconcile.Supervisor, j roll.Jo
 			c.Cloud = x.WrapCloud(c.Cloud, run)
 		}
 	}
+	if !c.ControlPlane {
+		observer.guardWorkers(&c)
+	}
 	c.JoinTimeout += kops.On(r.env.Problem.Cloud).HealthCheckDelay
 	observer.watch = r.newWatch(sup, c.Options)
 	return &roller{Roll: roll.New(c), replacer: r, env: r.env, sup: sup, run: run, cluster: observer}
@@ -96,7 +100,12 @@ func (r *roller) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.Roll.Run(ctx)
+
+	err := r.Roll.Run(ctx)
+	if err != nil {
+		return err
+	}
+	return r.cluster.removeSurplus(ctx) // an old worker may have ended without Muster
 }
 
 // CleanUp implements [reconcile.Roller]. It first gathers why new instances have not joined, since it may terminate them. It ends by
@@ -110,6 +119,7 @@ func (r *roller) CleanUp(ctx context.Context) (evidence string, err error) {
 	failed := r.cluster.watch.Stop()
 	evidence = bootprobe.Diagnose(ctx, r.env, r.run.Step.ID.Replaces())
 	note, err := r.Roll.CleanUp(ctx)
+	resizeErr := r.cluster.removeSurplus(ctx)
 
 	_, unobserved := errors.AsType[*roll.UnobservedError](err)
 	if unobserved {
@@ -118,12 +128,12 @@ func (r *roller) CleanUp(ctx context.Context) (evidence string, err error) {
 		defer cancel()
 		_ = r.cleanUpPods(brief, failed, nil)
 
-		return evidence + note, err
+		return evidence + note, cmp.Or(resizeErr, err)
 	}
 
 	observe := func(ctx context.Context) error {
 		_, err := r.cluster.Observe(ctx)
 		return err
 	}
-	return evidence + note, errors.Join(err, r.cleanUpPods(ctx, failed, observe))
+	return evidence + note, errors.Join(err, resizeErr, r.cleanUpPods(ctx, failed, observe))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/drain"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll/traffic"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/workload"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
@@ -36,6 +37,8 @@ type inventory struct {
 	etcdProblems map[string]string
 	// pods are all that have not succeeded.
 	pods []workload.Pod
+	// served are the pods that a load balancer may wait for.
+	served []traffic.Pod
 }
 
 // buildRollSnapshot combines an observation of the cloud with what the API server reports. It also returns all pods.
@@ -55,6 +58,7 @@ func (c *rollCluster) buildRollSnapshot(ctx context.Context, w step.Snapshot) (s
 	if s.Failures, err = c.validatePods(ctx, inv, index); err != nil {
 		return s, nil, err
 	}
+	c.observeTraffic(inv)
 	c.probeEtcdMembers(ctx, inv)
 	if err := c.addGroups(&s, inv); err != nil {
 		return s, nil, err
@@ -111,6 +115,9 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index st
 	}
 	err = c.env.EachPod(ctx, func(p *corev1.Pod) {
 		inv.pods = append(inv.pods, workload.Summarize(p))
+		if !health.IsFinished(p) && !c.isIgnoredPod(p) {
+			inv.served = append(inv.served, traffic.Summarize(p))
+		}
 		node := p.Spec.NodeName
 		if p.Namespace == metav1.NamespaceSystem && isPodReady(p) && hasNodeNameSuffix(p) {
 			inv.readyStaticPods[p.Name] = true
@@ -192,7 +199,7 @@ func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Poli
 	for _, i := range c.env.RollableInstances(g) {
 		instance := roll.Instance{
 			ID: i.ID, Addr: i.Addr.String(), Launched: i.Launched, Outdated: rolled && c.env.MustReplace(c.step, g, i), Detached: i.Detached, Stopped: !running[i.ID],
-			Karpenter: g.Karpenter, StaysRegistered: !deregisters || group.ControlPlane && inv.DesiredControlPlaneSize() == 1,
+			Balanced: g.HasBalancers && !group.ControlPlane, Karpenter: g.Karpenter, StaysRegistered: !deregisters || group.ControlPlane && inv.DesiredControlPlaneSize() == 1,
 		}
 		if n := inv.nodes[i.ID]; n != nil {
 			instance.Node = &roll.Node{

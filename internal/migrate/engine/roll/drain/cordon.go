@@ -42,9 +42,24 @@ func IsDraining(node *corev1.Node) bool {
 // Cordon makes a node unschedulable and removes it from the load balancers of
 // Services. A cordon or a label that is there already remains somebody else's.
 func Cordon(ctx context.Context, client typed.Client, name string) error {
+	return cordon(ctx, client, name, true)
+}
+
+// Exclude removes a node from the load balancers of Services, after a drain with [Traffic.KeepsNode] has begun. A node that does not
+// exist is no error.
+func Exclude(ctx context.Context, client typed.Client, name string) error {
+	err := Cordon(ctx, client, name)
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}
+
+// cordon makes a node unschedulable. It adds the label only with exclude.
+func cordon(ctx context.Context, client typed.Client, name string, exclude bool) error {
 	err := patchNode(ctx, client, name, func(node *corev1.Node) (meta, spec map[string]any) {
 		_, labelled := node.Labels[labelExclude]
-		if IsDraining(node) && labelled {
+		if IsDraining(node) && (labelled || !exclude) {
 			return nil, nil
 		}
 		meta = map[string]any{}
@@ -52,7 +67,7 @@ func Cordon(ctx context.Context, client typed.Client, name string) error {
 		if !node.Spec.Unschedulable || cordonAnnotationContains(node, markCordoned) {
 			marks = append(marks, markCordoned)
 		}
-		if !labelled || cordonAnnotationContains(node, markLabelled) {
+		if exclude && !labelled || cordonAnnotationContains(node, markLabelled) {
 			meta["labels"], marks = map[string]any{labelExclude: ""}, append(marks, markLabelled)
 		}
 		meta["annotations"] = map[string]any{AnnotationCordoned: strings.Join(marks, ",")}

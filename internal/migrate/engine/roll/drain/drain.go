@@ -56,6 +56,16 @@ type Config struct {
 	OnWait func(line string, first BlockedPod)
 	// Pacer decides when each pod is evicted. Default: all at once.
 	Pacer Pacer
+	// Traffic lets load balancers delay the drain. Default: they do not.
+	Traffic Traffic
+}
+
+// Traffic is what a drain does for the load balancers that still need its node.
+type Traffic struct {
+	// KeepsNode leaves the node in the load balancers of Services, until the caller calls [Exclude].
+	KeepsNode bool
+	// AwaitEviction returns when a pod whose turn has come may be evicted. It is called concurrently, and may be nil.
+	AwaitEviction func(context.Context, *corev1.Pod) error
 }
 
 // A Pacer decides when the pods of one drain are evicted.
@@ -128,7 +138,7 @@ func Node(ctx context.Context, c Config, name string, log func(line string)) err
 	c.Timeout, c.RetryInterval = cmp.Or(c.Timeout, defaultTimeout), cmp.Or(c.RetryInterval, DefaultRetryInterval)
 	within, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	switch err := Cordon(within, c.Client, name); {
+	switch err := cordon(within, c.Client, name, !c.Traffic.KeepsNode); {
 	case apierrors.IsNotFound(err):
 		log("node " + name + " no longer exists; nothing to drain")
 		return nil
@@ -208,12 +218,25 @@ func (d *drainer) evictAll(ctx context.Context) error {
 	return d.awaitDeletion(ctx, pods)
 }
 
+func (d *drainer) awaitTurn(ctx context.Context, p *corev1.Pod) error {
+	if d.Pacer == nil {
+		return nil
+	}
+	return d.Pacer.AwaitTurn(ctx, p)
+}
+
 // evictPod retries until the eviction is accepted or the pod is gone. Calls that the API server does not answer are retried.
 // Canceling waits ends only the time between two calls.
 func (d *drainer) evictPod(ctx, waits context.Context, p corev1.Pod) error {
 	for isFirst := true; ; isFirst = false {
-		if d.Pacer != nil {
-			if err := d.Pacer.AwaitTurn(waits, &p); err != nil {
+		if err := d.awaitTurn(waits, &p); err != nil {
+			return err
+		}
+		if isFirst && d.Traffic.AwaitEviction != nil {
+			if err := d.Traffic.AwaitEviction(waits, &p); err != nil {
+				return err
+			}
+			if err := d.awaitTurn(waits, &p); err != nil { // its successor may have failed meanwhile
 				return err
 			}
 		}

@@ -1,0 +1,184 @@
+package traffic_test
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll/traffic"
+)
+
+const timeout = 15 * time.Minute
+
+// site is a cluster that does not change. Its old worker has the pod web-1, and is being replaced by one that has just joined.
+type site struct {
+	old, new traffic.Worker
+	pods     []*corev1.Pod
+	service  corev1.Service
+	targets  []cloud.Target
+	// listErr and readErr are the answers of the API server and of the cloud, if they are set.
+	listErr, readErr error
+}
+
+func newSite() *site {
+	s := &site{
+		old:  traffic.Worker{ID: "i-old", Node: "old", Group: "nodes", Outdated: true, Surged: true, Ready: true, Joined: time.Now().Add(-time.Hour)},
+		new:  traffic.Worker{ID: "i-new", Node: "new", Group: "nodes", Ready: true, Joined: time.Now()},
+		pods: []*corev1.Pod{readyPod("web-1", "old", "10.0.0.1")},
+		service: corev1.Service{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"},
+			Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": "web"}},
+		},
+		targets: []cloud.Target{{ID: "i-old", Port: 8080, Health: cloud.TargetHealthy}, {ID: "i-new", Port: 8080, Health: cloud.TargetInitial}},
+	}
+	s.service.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "web.example.net"}}
+
+	return s
+}
+
+func readyPod(name, node, ip string) *corev1.Pod {
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name), Labels: map[string]string{"app": "web"}},
+		Spec:       corev1.PodSpec{NodeName: node},
+		Status: corev1.PodStatus{
+			PodIP: ip, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()}},
+		},
+	}
+}
+
+func (s *site) Get(_ context.Context, _ string, _ url.Values, _ int64, answer any) error {
+	*answer.(*corev1.ServiceList) = corev1.ServiceList{Items: []corev1.Service{s.service}}
+	return s.listErr
+}
+
+func (s *site) TargetsOfGroup(context.Context, string) ([]cloud.TargetGroup, error) {
+	return []cloud.TargetGroup{{Targets: s.targets}}, s.readErr
+}
+
+func (s *site) TargetsBehind(ctx context.Context, _ string) ([]cloud.TargetGroup, error) {
+	return s.TargetsOfGroup(ctx, "")
+}
+
+func (s *site) guard() *traffic.Guard {
+	g := traffic.NewGuard(traffic.Config{API: s, Cloud: s, Timeout: timeout, Awaiting: func(roll.Wait) {}, Log: func(string) {}})
+
+	seen := traffic.Observation{Workers: []traffic.Worker{s.old, s.new}}
+	for _, p := range s.pods {
+		seen.Pods = append(seen.Pods, traffic.Summarize(p))
+	}
+	g.Observe(seen)
+
+	return g
+}
+
+// A waitCase changes the site, and says how long a wait takes then. One that takes the timeout fails.
+type waitCase struct {
+	name   string
+	change func(*site)
+	takes  time.Duration
+}
+
+func checkWaits(t *testing.T, wait func(context.Context, *site) error, cases []waitCase) {
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, began := newSite(), time.Now()
+				c.change(s)
+
+				err := wait(t.Context(), s)
+
+				took := time.Since(began).Truncate(10 * time.Second)
+				if took != c.takes || (err != nil) != (c.takes == timeout) {
+					t.Errorf("the wait ends after %s with %v; want %s", took, err, c.takes)
+				}
+			})
+		})
+	}
+}
+
+func TestANodeStaysInTheLoadBalancerOfAService(t *testing.T) {
+	wait := func(ctx context.Context, s *site) error { return s.guard().AwaitLeaveServices(ctx, "old", nil) }
+
+	checkWaits(t, wait, []waitCase{
+		{"the replacement is never used", func(*site) {}, timeout},
+		{"the cloud does not answer", func(s *site) { s.readErr = cloud.ErrTransient }, timeout},
+		{"the API server does not answer", func(s *site) { s.listErr = &kube.StatusError{Code: http.StatusBadGateway} }, timeout},
+		{"the load balancer is not the cloud's", func(s *site) { s.readErr = cloud.ErrNotFound }, traffic.Registration},
+		{"its targets may not be read", func(s *site) { s.readErr = cloud.ErrDenied }, traffic.Registration},
+
+		{"the replacement is used", func(s *site) { s.targets[1].Health = cloud.TargetHealthy }, 0},
+		{"no target was healthy", func(s *site) { s.targets[0].Health = cloud.TargetUnhealthy }, 0},
+		{"the node has been excluded by hand", func(s *site) { s.old.Excluded = true }, 0},
+		{"the node is broken", func(s *site) { s.old.Ready = false }, 0},
+		{"no other node is going to be a target", func(s *site) { s.old.Surged, s.new.Excluded = false, true }, 0},
+		{"the Service has never got a load balancer", func(s *site) { s.service.Status = corev1.ServiceStatus{} }, 0},
+		{"the Service has only node ports", func(s *site) { s.service.Spec.Type = corev1.ServiceTypeNodePort }, 0},
+		{"the targets are pods", func(s *site) { s.targets = []cloud.Target{{ID: "10.0.0.1", Health: cloud.TargetHealthy}} }, 0},
+		{"Services may not be listed", func(s *site) { s.listErr = &kube.StatusError{Code: http.StatusForbidden} }, 0},
+	})
+}
+
+func TestAPodStaysUntilItsSuccessorIsUsed(t *testing.T) {
+	wait := func(ctx context.Context, s *site) error { return s.guard().AwaitEviction(ctx, s.pods[0]) }
+
+	withSuccessor := func(s *site) { s.pods = append(s.pods, readyPod("web-2", "new", "10.0.0.2")) }
+	local := func(s *site) {
+		withSuccessor(s)
+		s.service.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
+	}
+	toPods := func(s *site) {
+		withSuccessor(s)
+		s.targets[0].ID, s.targets[1].ID = "10.0.0.1", "10.0.0.2"
+	}
+	atHostPort := func(s *site, port int32) {
+		withSuccessor(s)
+		s.service, s.old.BalancedGroup, s.new.BalancedGroup = corev1.Service{}, "asg", "asg"
+		for _, p := range s.pods {
+			p.Spec.Containers = []corev1.Container{{Ports: []corev1.ContainerPort{{HostPort: port}}}}
+		}
+	}
+
+	checkWaits(t, wait, []waitCase{
+		{"Local", local, timeout},
+		{"the targets are pods", toPods, timeout},
+		{"a host port behind the group's load balancer", func(s *site) { atHostPort(s, 8080) }, timeout},
+		{"Local, unasked", func(s *site) { local(s); s.readErr = cloud.ErrDenied }, traffic.Registration},
+		{"Local, unasked, on an older node", func(s *site) { local(s); s.readErr, s.new.Joined = cloud.ErrDenied, s.old.Joined }, traffic.HealthCheck},
+
+		{"Cluster", withSuccessor, 0},
+		{"another host port", func(s *site) { atHostPort(s, 9100) }, 0},
+		{"Local, and used", func(s *site) { local(s); s.targets[1].Health = cloud.TargetHealthy }, 0},
+		{"the successor is a healthy target", func(s *site) { toPods(s); s.targets[1].Health = cloud.TargetHealthy }, 0},
+		{"the Service of another namespace", func(s *site) { local(s); s.service.Namespace = "staging" }, 0},
+		{"the other pod has long been broken", func(s *site) {
+			local(s)
+			s.pods[1].Status.Conditions, s.targets[1].Health = nil, cloud.TargetUnhealthy
+		}, 0},
+	})
+}
+
+func TestTwoTargetsDoNotBothLeaveBecauseOfEachOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite()
+		s.new.Outdated, s.new.Surged, s.targets[1].Health = true, true, cloud.TargetHealthy
+		g := s.guard()
+
+		first := g.AwaitLeaveServices(t.Context(), "old", nil)
+		second := g.AwaitLeaveServices(t.Context(), "new", nil)
+
+		if first != nil || second == nil || !strings.Contains(second.Error(), "Service shop/web has no healthy target but node new") {
+			t.Errorf("the first leaves with %v, and the second with %v", first, second)
+		}
+	})
+}

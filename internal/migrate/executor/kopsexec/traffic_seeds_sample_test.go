@@ -1,0 +1,11 @@
+//go:build !full
+
+package kopsexec_test
+
+import "time"
+
+// These are samples of what FULL=1 runs: 50 seeds each, and a kill every 20 s.
+const (
+	trafficSeeds      = 1
+	trafficKillStride = 220 * time.Second
+)
