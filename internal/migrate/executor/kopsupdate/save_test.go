@@ -21,7 +21,7 @@ func TestAnObjectThatCannotBeSavedStopsTheUpdate(t *testing.T) {
 	env := &step.Env{Config: step.Config{Store: readOnlyStore{}}}
 	edited := addondiff.Copy{Object: addondiff.Object{"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]any{"name": "coredns"}}}
 
-	err := Save(t.Context(), env, []addondiff.Copy{edited}, runstate.Decisions{})
+	err := Save(t.Context(), env, []addondiff.Copy{edited}, nil, runstate.Decisions{})
 
 	if !errors.Is(err, store.ErrDenied) {
 		t.Errorf("got %v, want the store's error", err)
