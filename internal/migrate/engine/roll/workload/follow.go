@@ -310,7 +310,8 @@ func (f *follower) writeOff() {
 			continue
 		}
 
-		standsBy := m.State == starting && !s.ready && s.restarts == 0 && s.hasRunFor(f.MinReady, f.now)
+		isLikeTheOthers := f.HasStandbys && !s.ready && s.restarts == 0 && s.hasRunFor(f.MinReady, f.now)
+		standsBy := m.State == starting && (isLikeTheOthers || f.standsBy(s))
 		isSurplus := m.State == nodeless && f.Capacity > 0 && f.proven[m.Owner]
 		if standsBy && up+open > f.Level || isSurplus && up+open > f.Capacity {
 			f.done[m] = true

@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
 	"github.com/muster-dev/muster/internal/migrate/tool/redact"
 )
@@ -198,7 +197,7 @@ func quote(reason, message string) string {
 	const head, tail = 140, 140
 	message = strings.Join(strings.Fields(redact.Text(message)), " ")
 	if len(message) > head+tail {
-		message = humanize.Clip(message, head) + " " + strings.ToValidUTF8(message[len(message)-tail:], "")
+		message = strings.ToValidUTF8(beforeLastSpace(message[:head])+" ... "+afterFirstSpace(message[len(message)-tail:]), "")
 	}
 
 	if reason == "" || message == "" {
@@ -206,3 +205,14 @@ func quote(reason, message string) string {
 	}
 	return reason + ": " + message
 }
+
+// beforeLastSpace and afterFirstSpace drop the part of a word at which a text was cut.
+func beforeLastSpace(text string) string {
+	if at := strings.LastIndex(text, " "); at > 0 {
+		return text[:at]
+	}
+
+	return text
+}
+
+func afterFirstSpace(text string) string { return text[strings.Index(text, " ")+1:] }
