@@ -85,6 +85,9 @@ func (w *Watch) bringPodsBack(ctx context.Context, c Cleanup, attempts map[strin
 		for _, a := range w.absences {
 			stuck[a.Subject] = a.Stuck
 		}
+		for _, a := range c.Failed { // the failure may have been that of a surge
+			stuck[a.Subject] = true
+		}
 
 		plans := planPutBacks(w.ledger, w.seen, stuck, attempts)
 		for _, p := range plans {

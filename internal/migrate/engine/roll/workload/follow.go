@@ -379,7 +379,7 @@ func (d *decider) tally(e *entry) *tally {
 		switch {
 		case e.countsAsUp(p):
 			t.up++
-		case d.hasLapsed(p):
+		case d.hasLapsed(p), p.ready && p.restarts == 0 && !d.isStarting(p): // or has only just recovered
 			lapsed++
 		case d.isStarting(p):
 			t.starting++

@@ -51,7 +51,8 @@ func planPutBacks(l *ledger, o *observation, stuck map[string]bool, attempts map
 		homes, before := o.homesOf(e), attempts[name]
 		for _, m := range e.Moves {
 			s := o.inPlace(m.Successor)
-			if m.State != starting || s == nil || s.node == "" || len(homes) == 0 || homes[s.node] {
+			isStartingElsewhere := m.State == starting && s != nil && s.node != "" && !homes[s.node]
+			if !isStartingElsewhere || len(homes) == 0 || o.nodes[s.node].old && !m.Troubled {
 				continue
 			}
 
