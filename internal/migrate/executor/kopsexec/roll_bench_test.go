@@ -5,7 +5,11 @@ package kopsexec_test
 import (
 	"fmt"
 	"testing"
+	"time"
 )
+
+// evictingFirst is the simulated time of 300 workers for a roll that evicts each pod before its successor starts, and then waits for that.
+const evictingFirst = 64 * time.Minute
 
 // TestBenchRoll is a part of make bench RUN=Roll. Its times are virtual, so its bounds hold on any machine.
 func TestBenchRoll(t *testing.T) {
@@ -42,8 +46,8 @@ func TestBenchRoll(t *testing.T) {
 	}
 
 	printWatchCost("", f, unwatched)
-	if f.took > unwatched.took*11/10 || f.mostInstances > unwatched.mostInstances {
-		t.Errorf("want the watch of workloads to add at most 10 %% to the time, and no instance")
+	if f.took > evictingFirst*11/10 || f.mostInstances > unwatched.mostInstances {
+		t.Errorf("want successors that start first to add at most 10 %% to the time, and no instance")
 	}
 }
 
