@@ -74,7 +74,7 @@ type decider struct {
 	draining map[string]bool
 	// waitsAsAWhole has the nodes that evict nothing yet; see [queued.needsAnothersTurn].
 	waitsAsAWhole map[string]bool
-	// returning has the workloads whose evicted pods are on their way back.
+	// returning has the workloads whose evicted pods are starting again.
 	returning map[health.Ref]bool
 	// reports has what each workload waits for.
 	reports map[health.Ref][]report
