@@ -93,7 +93,9 @@ var (
 	endpointsVerified = condition{"workers have reached every new API address", func(_ *Problem, s State) bool { return s.EndpointsVerified }}
 	hasAPIAddress     = condition{"kOps has an API address to give to new workers", func(p *Problem, s State) bool { return p.RenderedClass(s) != Unresolved }}
 	canariesJoined    = condition{"a worker launched from the current launch templates is running", func(_ *Problem, s State) bool { return s.WorkerTemplates&^s.RunningWorkers == 0 }}
-	workersCurrent    = condition{"every worker matches its current launch template", func(_ *Problem, s State) bool { return s.RunningWorkers == s.WorkerTemplates }}
+	workersCurrent    = condition{"every worker matches its current launch template", func(_ *Problem, s State) bool {
+		return s.RunningWorkers == s.WorkerTemplates || s.RunningWorkers == 0 // all groups may have been scaled to zero
+	}}
 	// kOps 1.36 refuses None beside a classic load balancer, whatever workers use.
 	acceptsNone = condition{"the API does not depend on a Classic Load Balancer, with which kOps refuses None", func(p *Problem, s State) bool {
 		return p.Via == Lab || !s.SpecHasClassic && (s.NLBExists || !s.ClassicLBExists)

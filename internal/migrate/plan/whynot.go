@@ -191,8 +191,14 @@ func Diff(a, b Plan) (lines []string) {
 	of("refused", a.Refused != nil, b.Refused != nil)
 	of("replacements per worker", a.Replaced.MaxPerWorker, b.Replaced.MaxPerWorker)
 	of("nodes replaced", a.Replaced.Total, b.Replaced.Total)
-	of("duration", humanize.Minutes(a.Cost.Minutes), humanize.Minutes(b.Cost.Minutes))
-	return append(lines, diffSteps(a.Steps, b.Steps)...)
+
+	// The estimate alone is no difference, since it changes with Muster's release.
+	steps := diffSteps(a.Steps, b.Steps)
+	if len(lines)+len(steps) > 0 {
+		of("duration", humanize.Minutes(a.Cost.Minutes), humanize.Minutes(b.Cost.Minutes))
+	}
+
+	return append(lines, steps...)
 }
 
 // diffSteps lists what is outside the longest common subsequence.
