@@ -83,9 +83,9 @@ func (c *Cluster) setOwners(p *pod, references []metav1.OwnerReference) {
 	}
 	c.touch(p)
 
-	switch {
-	case p.owner == former:
-	case p.owner == nil:
+	switch p.owner {
+	case former: // only its labels have changed
+	case nil:
 		c.note(w, p.Name+" is released")
 		w.noteRelease()
 	default:

@@ -51,7 +51,7 @@ func (j Job) reads() []Use {
 			allow("get list", core, "configmaps"),
 		}},
 		{Purpose: "find the workloads that would stop a drain", Rules: []Rule{
-			allow("get", apps, "deployments statefulsets"),
+			allow("get", apps, "deployments replicasets statefulsets"),
 			allow("get", "batch", "jobs"),
 			allow("list", "batch", "cronjobs"),
 			allow("list", core, "persistentvolumeclaims"),

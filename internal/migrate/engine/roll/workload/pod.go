@@ -101,30 +101,30 @@ func Summarize(p *corev1.Pod) Pod {
 	return s
 }
 
-func (s *Pod) addContainers(p *corev1.Pod) {
-	for _, c := range p.Spec.Containers {
-		s.pullsAlways = s.pullsAlways || c.ImagePullPolicy == corev1.PullAlways
+func (p *Pod) addContainers(object *corev1.Pod) {
+	for _, c := range object.Spec.Containers {
+		p.pullsAlways = p.pullsAlways || c.ImagePullPolicy == corev1.PullAlways
 	}
 
-	for _, c := range containerStatuses(p) {
-		s.restarts = max(s.restarts, int(c.RestartCount))
-		if c.State.Waiting != nil && s.waiting == "" {
-			s.waiting = c.State.Waiting.Reason
+	for _, c := range containerStatuses(object) {
+		p.restarts = max(p.restarts, int(c.RestartCount))
+		if c.State.Waiting != nil && p.waiting == "" {
+			p.waiting = c.State.Waiting.Reason
 		}
 
 		exit := c.LastTerminationState.Terminated
-		if exit != nil && exit.FinishedAt.After(s.lastExit) {
-			s.lastExit, s.lastRun = exit.FinishedAt.Time, exit.FinishedAt.Sub(exit.StartedAt.Time)
+		if exit != nil && exit.FinishedAt.After(p.lastExit) {
+			p.lastExit, p.lastRun = exit.FinishedAt.Time, exit.FinishedAt.Sub(exit.StartedAt.Time)
 		}
 	}
 
-	for _, c := range p.Status.ContainerStatuses {
+	for _, c := range object.Status.ContainerStatuses {
 		if c.State.Running == nil {
-			s.runningSince = time.Time{}
+			p.runningSince = time.Time{}
 			return
 		}
-		if c.State.Running.StartedAt.After(s.runningSince) {
-			s.runningSince = c.State.Running.StartedAt.Time
+		if c.State.Running.StartedAt.After(p.runningSince) {
+			p.runningSince = c.State.Running.StartedAt.Time
 		}
 	}
 }
