@@ -22,10 +22,15 @@ const (
 	labelExclude       = "node.kubernetes.io/exclude-from-external-load-balancers"
 )
 
+// annotationNoScaleDown keeps Cluster Autoscaler from removing a drained node, which it would do after 10 minutes although the node's pods
+// may still need it.
+const annotationNoScaleDown = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
+
 // The comma-separated values of [AnnotationCordoned], which record what to revert.
 const (
 	markCordoned = "true"
 	markLabelled = "labelled"
+	markKept     = "kept"
 )
 
 // cordonAnnotationContains reports whether mark is among the comma-separated values of [AnnotationCordoned].
@@ -70,7 +75,15 @@ func cordon(ctx context.Context, client typed.Client, name string, exclude bool)
 		if exclude && !labelled || cordonAnnotationContains(node, markLabelled) {
 			meta["labels"], marks = map[string]any{labelExclude: ""}, append(marks, markLabelled)
 		}
-		meta["annotations"] = map[string]any{AnnotationCordoned: strings.Join(marks, ",")}
+
+		annotations := map[string]any{}
+		_, isAnnotated := node.Annotations[annotationNoScaleDown]
+		if !isAnnotated || cordonAnnotationContains(node, markKept) {
+			annotations[annotationNoScaleDown], marks = "true", append(marks, markKept)
+		}
+		annotations[AnnotationCordoned] = strings.Join(marks, ",")
+		meta["annotations"] = annotations
+
 		return meta, map[string]any{"unschedulable": true}
 	})
 	if err != nil {
@@ -86,7 +99,13 @@ func Uncordon(ctx context.Context, client typed.Client, name string) error {
 		if _, ours := node.Annotations[AnnotationCordoned]; !ours {
 			return nil, nil
 		}
-		meta, spec = map[string]any{"annotations": map[string]any{AnnotationCordoned: nil}}, map[string]any{}
+
+		annotations := map[string]any{AnnotationCordoned: nil}
+		if cordonAnnotationContains(node, markKept) {
+			annotations[annotationNoScaleDown] = nil
+		}
+
+		meta, spec = map[string]any{"annotations": annotations}, map[string]any{}
 		if cordonAnnotationContains(node, markLabelled) {
 			meta["labels"] = map[string]any{labelExclude: nil}
 		}
