@@ -16,6 +16,7 @@ import (
 
 func (d *decider) follow(e *entry) {
 	d.reviewCanary(e)
+	e.putMissingFirst()
 	e.Moves = slices.DeleteFunc(e.Moves, func(m *move) bool { return !d.followOldPod(e, m) })
 	if !e.hasMove(state.needsSuccessor) {
 		e.Known, e.Rebounds, e.Level = nil, nil, 0
@@ -33,6 +34,20 @@ func (d *decider) follow(e *entry) {
 	f.updateStates()
 	f.writeOff()
 	f.closeMoves()
+}
+
+// putMissingFirst keeps the missing pods in the order of their evictions, which a budget lets through in any order.
+func (e *entry) putMissingFirst() {
+	var missing, others []*move
+	for _, m := range e.Moves {
+		if m.State.isMissing() {
+			missing = append(missing, m)
+		} else {
+			others = append(others, m)
+		}
+	}
+
+	e.Moves = append(missing, others...)
 }
 
 // followOldPod updates a move by what has become of its pod, and reports whether the move goes on.

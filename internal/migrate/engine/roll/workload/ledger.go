@@ -38,7 +38,7 @@ type entry struct {
 	// Capacity is how many of its pods fit on the cluster's nodes; 0 if all do.
 	Capacity int `json:"capacity,omitempty"`
 
-	// Moves are in the order in which they were opened.
+	// Moves are in the order of their evictions, followed by the others in the order in which they were opened.
 	Moves []*move `json:"moves,omitempty"`
 	// Level is how many pods would be up without the moves.
 	Level int `json:"level,omitempty"`

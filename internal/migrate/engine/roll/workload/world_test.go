@@ -202,6 +202,8 @@ func (w *world) setSpec(p *corev1.Pod, trait string) bool {
 		p.Annotations = map[string]string{"karpenter.sh/do-not-disrupt": "true"}
 	case "protected":
 		p.Annotations = map[string]string{"budget": "refuses"}
+	case "unprotected":
+		p.Annotations = nil
 	case "orphaned":
 		p.OwnerReferences = nil
 	case "pulls-always":
