@@ -68,6 +68,15 @@ bin/optimized/protokube: test/cluster/kops-1.35/go.mod
 bin/e2e/etcd-v%: test/cluster/etcd-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ tool
 
+# kOps 1.36 asks for this version. A cluster of kOps 1.35 keeps running 3.5.30, so that stands in for it.
+bin/e2e/etcd-v3.5.31: bin/e2e/etcd-v3.5.30
+	ln -f $< $@
+
+# The oldest Kubernetes that can be migrated, and what kOps runs with it.
+OLDEST := bin/e2e/_kubernetes-1.31 bin/e2e/etcd-v3.5.30 bin/e2e/etcd-v3.5.31 bin/e2e/containerd-1.7/containerd
+bin/e2e/_kubernetes-1.31: bin/_kubernetes-v1.31.4
+	mkdir -p $@ && ln -f $(KUBERNETES:%=$</bin/%) $@/ && touch $@
+
 bin/e2e/containerd-%/containerd: test/cluster/containerd-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -tags=no_btrfs,no_devmapper,no_zfs -o $(CURDIR)/$(@D)/ tool && touch $(CURDIR)/$@
 
@@ -112,7 +121,7 @@ SCHEDULES := $(if $(E2E),.*,$(if $(FULL),$(NIGHTLY),inCI))
 selected = $(shell grep -E '^[[:space:]][{]"[^"]+", ($(SCHEDULES)),' test/e2e/scenarios_test.go | grep $1 | cut -d '"' -f 2 | grep -E -e '$(E2E)')
 E2EPROGRAMS = kops kops-programs bin/e2e/etcd-v3.6.11 bin/e2e/etcd-v3.6.12 \
   bin/e2e/containerd-2.2/containerd bin/e2e/coredns bin/e2e/cloud-controller-manager-1.34 \
-  $(if $(call selected,-w aged),bin/e2e/cloud-controller-manager-1.36) \
+  $(if $(call selected,-w aged),bin/e2e/cloud-controller-manager-1.36) $(if $(call selected,Kubernetes131),$(OLDEST)) \
   $(if $(call selected,-vw light),bin/e2e/_cilium/bpf bin/e2e/_clang) $(if $(call selected,Terraform),opentofu) \
   $(if $(call selected,-E 'Terraform|Kubectl|AWSCLI'),$(CLIENTS)) \
   $(if $(call selected,-E 'Kops137|1\.37'),bin/kops-1.37) \

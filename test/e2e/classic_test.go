@@ -53,11 +53,11 @@ func (c *cluster) reseedWorkers(successor *vpc.Instance) {
 	}
 }
 
-// aged returns a cluster as kOps 1.25 created it, and later releases up to 1.36 have left it: with a Classic Load Balancer, kubenet, the
-// old names, and leftovers in the state store. kOps 1.35 would not do, since its cloud controller manager writes no third route
-// (https://github.com/kubernetes/cloud-provider-aws/issues/1351).
+// aged returns a cluster as kOps 1.25 created it, and later releases have left it: with a Classic Load Balancer, kubenet, the old names,
+// and leftovers in the state store. With Kubernetes 1.31 the last of them is kOps 1.35. With 1.34 it has to be kOps 1.36, since the
+// cloud controller manager of kOps 1.35 then writes no third route (https://github.com/kubernetes/cloud-provider-aws/issues/1351).
 func aged(s clusterSpec) clusterSpec {
-	s.kubenet, s.classicOn136 = true, true
+	s.kubenet, s.classicOn136 = true, !s.kubernetes131
 	s.editManifest = func(c *cluster, manifest []byte) []byte {
 		var out bytes.Buffer
 		encoder := yaml.NewEncoder(&out)

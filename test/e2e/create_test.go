@@ -82,13 +82,14 @@ func (c *cluster) customize(manifest string) []byte {
 		switch spec := document["spec"].(object); {
 		case document["kind"] == "Cluster":
 			merge(spec, c.documents([]byte(sandboxFields))[0])
-			if c.fakeCilium {
+			if c.fakeCNI {
 				merge(spec, c.documents([]byte(lightFields))[0])
 			}
-		case spec["role"] == "Node":
-			if c.warmPool != nil {
-				spec["warmPool"] = c.warmPool
+			if c.fakeCNI && spec["networking"].(object)["cilium"] != nil {
+				merge(spec, c.documents([]byte(lightCiliumFields))[0])
 			}
+		case spec["role"] == "Node":
+			merge(spec, c.workerSpec)
 			for i, size := range sizes {
 				document["metadata"].(object)["name"] = cmp.Or(i.group, "nodes-"+strings.Split(i.name, "-")[0])
 				merge(spec, workerFields(i, size))

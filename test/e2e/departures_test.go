@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -29,7 +30,8 @@ func (c *cluster) createFlags() []string {
 		where = append(c.account.CreateFlags(), fmt.Sprint("--control-plane-count=", c.controlPlaneNodes), "--image="+debian.id)
 	}
 	// The mirror has one release of Kubernetes, and the cloud has only Debian's images.
-	return slices.Concat(where, []string{"--dns=" + dns, "--kubernetes-version=" + strings.Fields(c.output(bin("kubelet"), "--version"))[1]}, c.flags)
+	version := strings.Fields(c.output(filepath.Join(c.kubernetesDir(), "kubelet"), "--version"))[1]
+	return slices.Concat(where, []string{"--dns=" + dns, "--kubernetes-version=" + version}, c.flags)
 }
 
 // sandboxFields are merged into the spec of every cluster.
@@ -41,12 +43,16 @@ containerd:
     plugins."io.containerd.cri.v1.images".discard_unpacked_layers: "true" # images are in the host's memory
 `
 
-// lightFields are merged into the spec of a [light] cluster, whose Cilium is a fake.
+// lightFields are merged into the spec of a [light] cluster, whose CNI is a fake.
 const lightFields = `
-networking: {cilium: {enableNodePort: false}} # kube-proxy has to serve the Services
 kubeProxy:
   enabled: true
   conntrackMaxPerCore: 0 # the setting is the host's
+`
+
+// lightCiliumFields are merged into it as well if that CNI is Cilium.
+const lightCiliumFields = `
+networking: {cilium: {enableNodePort: false}} # kube-proxy has to serve the Services
 `
 
 // workerFields are merged into the spec of an instance group of workers. kOps generates a group of one for each zone; a cluster gets

@@ -5,14 +5,14 @@
 // In the terraform scenarios kOps generates Terraform, which the real OpenTofu applies with the real AWS provider.
 // departures_test.go lists how a cluster differs from the default, and why.
 //
-// Real: Debian 12 with systemd and cloud-init, nodeup, protokube, channels, containerd 2, runc, the kubelet, the control plane's
+// Real: Debian 12 with systemd and cloud-init, nodeup, protokube, channels, containerd, runc, the kubelet, the control plane's
 // static pods, kops-controller, dns-controller, CoreDNS, AWS's cloud controller manager, Cilium, and etcd. etcd and containerd have
-// the version that each kOps asks for. Cilium and CoreDNS have one version, whatever their images' tags. So has the cloud controller manager,
-// except with kubenet, whose routes it writes.
+// the version that each kOps asks for, except that etcd 3.5.30 stands in for 3.5.31. Cilium and CoreDNS have one version, whatever their
+// images' tags. The cloud controller manager is 1.34, or 1.36 with kubenet, whose routes it writes. Kubernetes is 1.34 unless a name says 1.31.
 //
 // Every add-on is applied from kOps's own manifest. The processes of these only answer their probes (command fake): the node termination
-// handler, the EBS CSI driver, Cluster Autoscaler, CoreDNS's autoscaler, and in a light cluster Cilium. A light cluster has the real
-// kube-proxy, and pods with routed addresses.
+// handler, the EBS CSI driver, Cluster Autoscaler, CoreDNS's autoscaler, and in a light cluster Cilium or Calico. A light cluster has
+// the real kube-proxy, and pods with routed addresses.
 //
 // Fake: AWS (package aws), etcd-manager (package etcdmanager), BusyBox's nc, and Karpenter's controller (karpenter_controller_test.go).
 //
@@ -65,6 +65,10 @@
 // The others have a light cluster:
 //
 //   - migrate: muster migrate on a terminal, as README has it, with Cluster Autoscaler and one worker. CI runs it.
+//   - calico: a cluster with Calico, private subnets, and mixed Spot Instances as workers. README's commands, without flags, migrate it up
+//     to the last approval that allows a rollback, roll it back, and migrate it to the end.
+//   - kubenet-1.31: the cluster at the end of the upgrade path, with kOps 1.35, Kubernetes 1.31, etcd 3.5 and containerd 1.7. It has kubenet, a
+//     Classic Load Balancer, and the names and leftovers of kOps 1.25. It migrates as classic-3 does.
 //   - light: default with Cluster Autoscaler and one worker.
 //   - successor: the successor of the only control-plane node cannot boot, in five ways. The run stops, and the API stays up.
 //   - spare-volume: a copy of an etcd volume is refused before step 1, as a queued restore is, and stops the run before and after the

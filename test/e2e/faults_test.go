@@ -160,7 +160,7 @@ func (c *cluster) replaceControlPlaneNode(lost ...*vpc.Instance) error {
 		c.reseedWorkers(successor)
 	}
 	within := controlPlaneRecovery
-	if !c.fakeCilium {
+	if !c.fakeCNI {
 		within += ciliumRestart // until then, no worker has a route to the successor
 	}
 	if err := c.awaitWorking(within, successor); err != nil {

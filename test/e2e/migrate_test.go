@@ -124,8 +124,24 @@ func (c *cluster) wantMigratedBy(kops string) {
 func (c *cluster) wantWithoutGossip(kops string) {
 	c.awaitHealthy(kops)
 	c.wantProtokubeOn()
-	c.run(muster, "audit", "cluster", "--ready-for", "1.37")
+	c.wantReadyFor137()
 	c.wantConverged(kops)
+}
+
+// wantReadyFor137 checks that nothing keeps the cluster from kOps 1.37, except a Kubernetes that this release no longer runs.
+func (c *cluster) wantReadyFor137() {
+	if !c.kubernetes131 {
+		c.run(muster, "audit", "cluster", "--ready-for", "1.37")
+		return
+	}
+
+	out, _ := c.command(muster, "audit", "cluster", "--ready-for", "1.37", "--output=json").Output() // it exits with 1 for a blocker
+	var answer struct{ Blockers, Unknown []string }
+	c.must(json.Unmarshal(out, &answer))
+	onlyKubernetes := len(answer.Blockers) == 1 && strings.Contains(answer.Blockers[0], "1.32") && len(answer.Unknown) == 0
+	if !onlyKubernetes {
+		c.Errorf("muster audit cluster --ready-for 1.37: want only the blocker that asks for Kubernetes 1.32:\n%s", out)
+	}
 }
 
 // reportMigration tells command suite which cluster the latest run has migrated.
@@ -140,7 +156,7 @@ func (c *cluster) reportMigration() {
 	}
 	cluster, err := migrated.Read(c.Context(), stateStore, c.name, c.replacesByHand)
 	c.must(err)
-	if c.fakeCilium && !c.kubenet {
+	if c.fakeCNI && !c.kubenet {
 		cluster.Networking = ""
 	}
 

@@ -31,6 +31,63 @@ func migrateWithOneCommand(c *cluster) {
 	c.wantMigrated()
 }
 
+// rollBackAndMigrateWithOneCommand rolls back from the last approval that allows it, and then migrates to the end.
+func rollBackAndMigrateWithOneCommand(c *cluster) {
+	laptop, stillWorks := c.newDesk("laptop"), c.rememberCredentials()
+	c.wantUndisturbed(c.measure("forward", func() { laptop.migrateUntil("scrub") }), c.controlPlaneNodes, len(c.workerImages))
+	c.wantUndisturbed(c.measure("rollback", laptop.rollBackToTheEnd), c.controlPlaneNodes, len(c.workerImages))
+	c.wantRolledBack()
+
+	c.awaitHealthy(c.oldKops()) // that check has replaced a control-plane node
+	laptop.migrateToTheEnd()
+	stillWorks()
+	c.wantMigrated()
+}
+
+// migrateUntil agrees to every question of muster migrate, and puts off the approval of a step.
+func (d desk) migrateUntil(step string) {
+	term := d.migrate()
+	for {
+		question := term.Expect(anyQuestion)
+		if isApproval(question) && d.waitsAt(step) {
+			break
+		}
+		d.agree(term, question)
+	}
+
+	term.Type("later\n")
+	term.WantExit(exitYourTurn)
+	d.wantOnlyUsualQuestions(term)
+}
+
+// rollBackToTheEnd types README's command for a rollback, and agrees to every question.
+func (d desk) rollBackToTheEnd() {
+	term := d.startMuster("rollback", clusterName)
+	for {
+		line := term.Expect(anyQuestion + "|" + rollbackPrompt + "$|^" + rolledBackTitle)
+		if strings.HasPrefix(line, rolledBackTitle) {
+			break
+		}
+		d.agree(term, line)
+	}
+
+	term.WantExit(0)
+	d.wantOnlyUsualQuestions(term)
+	for _, line := range term.Lines() {
+		d.wantNoNodeLeft(line)
+	}
+}
+
+// agree answers a question with yes, or with the cluster's name if it asks for that.
+func (d desk) agree(term *ptytest.Session, question string) {
+	d.logf("muster asks: %s", question)
+	answer := "yes"
+	if strings.HasSuffix(question, namePrompt) || strings.HasSuffix(question, rollbackPrompt) {
+		answer = d.name
+	}
+	term.Type(answer + "\n")
+}
+
 // migrateAndUpgrade then upgrades to kOps 1.37 with the command on Muster's last screen. What the nodes experience meanwhile is
 // kOps's doing, and is reported and not judged.
 func migrateAndUpgrade(c *cluster) {
@@ -98,6 +155,8 @@ func migrateOnTwoMachines(c *cluster) {
 // The scenarios know only these words of muster migrate's screens.
 const (
 	namePrompt       = `name to start, or "no" to cancel:`
+	rollbackPrompt   = `name to roll back, or "no" to cancel:`
+	rolledBackTitle  = "Rolled back."
 	approvalEnd      = "/later]"
 	lastScreenTitle  = "Done:"
 	downloadQuestion = `^Download from .*\[yes/no\]$`
@@ -122,17 +181,13 @@ func (d desk) answerToTheEnd(term *ptytest.Session, beforeApproval func(screen s
 			}
 			return strings.Join(term.Lines()[seen:], "\n")
 		}
-		d.logf("muster asks: %s", line)
-		lines, answer := term.Lines(), "yes"
-		switch {
-		case strings.HasSuffix(line, namePrompt):
-			answer = d.name
-		case isApproval(line):
+		lines := term.Lines()
+		if isApproval(line) {
 			approvals++
 			beforeApproval(strings.Join(lines[seen:], "\n"))
 		}
 		seen = len(lines)
-		term.Type(answer + "\n")
+		d.agree(term, line)
 	}
 }
 
@@ -233,7 +288,12 @@ func (d desk) serveKopsReleases() string {
 
 // migrate types the command of README, with some flags.
 func (d desk) migrate(flags ...string) *ptytest.Session {
-	cmd := d.command(d.home+"/bin/muster", slices.Concat([]string{"migrate", clusterName}, d.planFlags(), flags)...)
+	return d.startMuster(slices.Concat([]string{"migrate", clusterName}, d.planFlags(), flags)...)
+}
+
+// startMuster starts muster on a terminal.
+func (d desk) startMuster(args ...string) *ptytest.Session {
+	cmd := d.command(d.home+"/bin/muster", args...)
 	cmd.Env, cmd.Dir = d.env, d.home
 	d.logf("$ muster %s", strings.Join(cmd.Args[1:], " "))
 	term := ptytest.Start(d.T, cmd)

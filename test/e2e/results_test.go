@@ -59,7 +59,7 @@ func TestCIRunsTheScenarioThatIsScheduledForIt(t *testing.T) {
 }
 
 func TestAScenarioOfTheReleaseSuiteHasTheRealCilium(t *testing.T) {
-	if !slices.ContainsFunc(scenarios, func(s scenario) bool { return s.when <= forRelease && !s.cluster.fakeCilium }) {
+	if !slices.ContainsFunc(scenarios, func(s scenario) bool { return s.when <= forRelease && !s.cluster.fakeCNI }) {
 		t.Error("all of them are light")
 	}
 }

@@ -140,6 +140,16 @@ def waits_for_launch_hook(known, self, count, tags):
                 later(timeout, abandon, state)
 
 
+# A group whose policy asks for no On-Demand capacity launches Spot Instances (Auto Scaling API Reference, InstancesDistribution).
+@rule(FakeAutoScalingGroup, "replace_autoscaling_group_instances")
+def as_spot_instances(known: Callable[..., None], self: FakeAutoScalingGroup, count: int, tags: dict[str, str]) -> None:
+    known(self, count, tags)
+    distribution = (self.mixed_instances_policy or {}).get("InstancesDistribution")
+    if distribution and not int(distribution["OnDemandBaseCapacity"]) and not int(distribution["OnDemandPercentageAboveBaseCapacity"]):
+        for state in self.instance_states:
+            state.instance.lifecycle = "spot"
+
+
 # A launch for which EC2 has no capacity is a failed activity ("Troubleshoot Amazon EC2 Auto Scaling: EC2 instance launch failures").
 failed_launches: dict[str, dict[str, object]] = {}
 

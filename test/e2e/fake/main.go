@@ -32,6 +32,7 @@ var probeAddresses = map[string]string{
 // briefCommands are names and arguments by which kOps's manifests call init containers, hooks and probes. They succeed at once.
 var briefCommands = []string{
 	"cilium-dbg", "sh", "bash", "init-container.sh", "install-plugin.sh", "cni-uninstall.sh", // Cilium
+	"calico-ipam", "install", "calico-node", "check-status", // Calico
 	"pre-stop-hook", "--mode=kubelet-registration-probe", // the EBS CSI driver
 }
 

@@ -26,9 +26,9 @@ func (m *Mirror) image(name, tag string) (image, bool) {
 	release := minorRelease.FindString(tag)
 	switch name {
 	case "kube-apiserver", "kube-controller-manager", "kube-scheduler":
-		return binaryImage("/usr/local/bin/"+name, filepath.Join(m.Bin, name)), true
+		return binaryImage("/usr/local/bin/"+name, filepath.Join(m.Kubernetes, name)), true
 	case "kube-proxy":
-		i := binaryImage("/usr/local/bin/"+name, filepath.Join(m.Bin, name))
+		i := binaryImage("/usr/local/bin/"+name, filepath.Join(m.Kubernetes, name))
 		m.addIptables(i.archive)
 		return i, true
 	case "kops-controller", "channels", "kube-apiserver-healthcheck", "kops-utils-cp":
@@ -40,10 +40,10 @@ func (m *Mirror) image(name, tag string) (image, bool) {
 	case "coredns":
 		return binaryImage("/"+name, m.e2e(name)), true
 	case "cloud-controller-manager":
-		if !m.ExactCloudController {
-			release = "1.34"
+		if m.WritesRoutes && release != "1.34" {
+			return binaryImage("/"+name, m.e2e(name+"-1.36")), true
 		}
-		return binaryImage("/"+name, m.e2e(name+"-"+release)), true
+		return binaryImage("/"+name, m.e2e(name+"-1.34")), true
 	case "muster", "muster-agent":
 		return binaryImage("/usr/bin/"+name, filepath.Join(m.Bin, name)), true
 	case "etcd-manager-slim":
@@ -54,6 +54,15 @@ func (m *Mirror) image(name, tag string) (image, bool) {
 		return m.ciliumImage(), true
 	case "operator":
 		return m.ciliumOperatorImage(), true
+	// Calico's images have what kOps's manifest executes (v1.36.2:upup/models/cloudup/resources/addons/networking.projectcalico.org).
+	case "cni":
+		return fakeImage("/opt/cni/bin/install", "/opt/cni/bin/calico-ipam"), true
+	case "node":
+		return fakeImage("/usr/sbin/start_runit", "/bin/calico-node"), true
+	case "kube-controllers":
+		i := fakeImage("/usr/bin/kube-controllers", "/usr/bin/check-status")
+		i.user = nonRoot
+		return i, true
 	case "busybox": // Debian's BusyBox has no nc -z, and its shell prefers its own nc to that in PATH
 		return image{archive: archive{copies: map[string]string{"/bin/sh": m.debian("usr/bin/dash")}, links: map[string]string{"/bin/nc": "/fake"}}}, true
 	case "aws-ebs-csi-driver", "cinder-csi-plugin", "hcloud-cloud-controller-manager", "openstack-cloud-controller-manager":
@@ -92,13 +101,19 @@ func (m *Mirror) etcdManagerImage(tag string) image {
 	return i
 }
 
-// etcdImage is empty for a version that was not built. etcd-manager's pod mounts one image for each minor version, and starts only one.
+// etcdImage has no working etcd for a version that was not built. etcd-manager's pod has one image for each minor version, and starts only
+// one. Without image volumes, its init containers copy etcd and etcdctl out of each (v1.36.2:pkg/model/components/etcdmanager/model.go).
 func (m *Mirror) etcdImage(tag string) image {
-	i := image{archive: archive{dirs: []string{"/usr/local/bin"}, links: map[string]string{}}}
+	const at = "/usr/local/bin/etcd"
+	i := image{archive: archive{texts: map[string]string{at + "ctl": unusedProgram}, links: map[string]string{}}}
 	etcd := filepath.Join(cmp.Or(m.Etcd, m.e2e("")), "etcd-"+tag)
-	if _, err := os.Stat(etcd); err == nil {
-		i.copies = map[string]string{"/usr/local/bin/etcd": etcd}
+	_, err := os.Stat(etcd)
+	if err != nil {
+		i.texts[at] = unusedProgram
+		return i
 	}
+
+	i.copies = map[string]string{at: etcd}
 	return i
 }
 
