@@ -74,6 +74,8 @@ type Problem struct {
 	Classic *ClassicBalancer `json:"classic,omitempty"`
 	// InternalBalancer means that the API's load balancer is internal.
 	InternalBalancer bool `json:"internalBalancer,omitempty"`
+	// Kubernetes is the minor version in the spec, such as 1.31; empty if it is unknown.
+	Kubernetes string `json:"kubernetes,omitempty"`
 	// Networking is the cluster's key of spec.networking, such as cilium.
 	Networking string `json:"networking,omitempty"`
 	// VPCPodNetwork names the CNI if it gives pods addresses of the VPC.

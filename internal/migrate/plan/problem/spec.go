@@ -2,6 +2,7 @@ package problem
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -32,6 +33,9 @@ func newBuilder(c *cluster.Cluster, r kops.Release, o *cloud.Observation, a plan
 		Networking:     c.Networking, InternalBalancer: c.API.LoadBalancer != nil && c.API.LoadBalancer.Type == cluster.LoadBalancerInternal,
 	}}
 	p.PreviousKops = r.String()
+	if minor, isKnown := c.KubernetesMinor(); isKnown {
+		p.Kubernetes = fmt.Sprintf("1.%d", minor)
+	}
 	p.VPCPodNetwork = c.VPCPodNetwork
 	p.Karpenter = slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return g.Karpenter })
 	p.ClientsUseNodes = c.Cloud == cluster.OpenStack && !c.GetsBalancer()

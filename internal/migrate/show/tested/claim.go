@@ -53,7 +53,7 @@ func untested(why string) string {
 }
 
 // closestTo returns the test that lacks the least of a cluster, among those with its steps. Of several, it prefers one that has failed,
-// and then one that ran on some product code.
+// then one with the same control plane, and then one that ran on some product code.
 func (rs Results) closestTo(c Cluster, product string) (closest Result, found bool) {
 	var candidates Results
 	for _, r := range rs {
@@ -70,6 +70,7 @@ func (rs Results) closestTo(c Cluster, product string) (closest Result, found bo
 			prefer(a.Cluster.Commands == c.Commands, b.Cluster.Commands == c.Commands), // other code carries out the steps
 			cmp.Compare(len(a.lacks(c)), len(b.lacks(c))),
 			prefer(!a.IsPassing(), !b.IsPassing()),
+			prefer(a.Cluster.ControlPlane == c.ControlPlane, b.Cluster.ControlPlane == c.ControlPlane),
 			prefer(a.Product == product, b.Product == product),
 			cmp.Compare(count(b.Cluster.Workers), count(a.Cluster.Workers)),
 		)

@@ -19,6 +19,8 @@ type Cluster struct {
 	Commands string
 	// FirstKops is the release that has last updated the cluster, and LastKops is the one that migrates it.
 	FirstKops, LastKops string
+	// Kubernetes is the minor version, such as 1.31.
+	Kubernetes string
 	// ControlPlane is "one" or "several", for the number of its nodes.
 	ControlPlane string
 	// Workers is the number of workers, and AtOnce is how many of them may be replaced at the same time.
@@ -38,7 +40,10 @@ type Cluster struct {
 // ClusterOf returns the cluster that a plan migrates. With operatorApplies, Muster only prints the commands of the steps.
 func ClusterOf(pl plan.Plan, operatorApplies bool) Cluster {
 	p := pl.Problem
-	c := Cluster{Cloud: string(p.Cloud), Executor: string(p.Via), LastKops: p.Release().String(), Networking: cmp.Or(p.VPCPodNetwork, p.Networking)}
+	c := Cluster{
+		Cloud: string(p.Cloud), Executor: string(p.Via), LastKops: p.Release().String(), Kubernetes: p.Kubernetes,
+		Networking: cmp.Or(p.VPCPodNetwork, p.Networking),
+	}
 
 	atOnce := p.MaxAway
 	if operatorApplies {

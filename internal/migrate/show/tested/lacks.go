@@ -24,6 +24,7 @@ func (r Result) lacks(c Cluster) (phrases []string) {
 	add(c.FirstKops == "", "an unknown kOps version")
 	add(c.FirstKops != "" && c.FirstKops != test.FirstKops, "kOps "+c.FirstKops)
 	add(c.LastKops != test.LastKops, "a migration to kOps "+c.LastKops)
+	add(c.Kubernetes != "" && c.Kubernetes != test.Kubernetes, "Kubernetes "+c.Kubernetes)
 
 	add(c.ControlPlane == "one" && test.ControlPlane != "one", "one control-plane node")
 	add(c.ControlPlane != "one" && test.ControlPlane == "one", "several control-plane nodes")

@@ -40,7 +40,7 @@ type Result struct {
 func (r Result) IsPassing() bool { return r.Passed != "" && r.FailedSince == "" }
 
 const header = "test\tlast pass\tcommit\tproduct code\tduration\tfailed since\tnodes\t" +
-	"cloud\texecutor\tcommands\tfirst kOps\tlast kOps\tcontrol-plane nodes\tworkers\tat once\tKarpenter\tnetworking\tload balancer\tboothook\tsteps"
+	"cloud\texecutor\tcommands\tfirst kOps\tlast kOps\tKubernetes\tcontrol-plane nodes\tworkers\tat once\tKarpenter\tnetworking\tload balancer\tboothook\tsteps"
 
 // noValue stands for an empty field in the table.
 const noValue = "-"
@@ -50,7 +50,7 @@ func (r *Result) columns() []*string {
 	c := &r.Cluster
 	return []*string{
 		&r.Test, &r.Passed, &r.Commit, &r.Product, &r.Duration, &r.FailedSince, &r.Nodes,
-		&c.Cloud, &c.Executor, &c.Commands, &c.FirstKops, &c.LastKops, &c.ControlPlane, &c.Workers, &c.AtOnce, &c.Karpenter,
+		&c.Cloud, &c.Executor, &c.Commands, &c.FirstKops, &c.LastKops, &c.Kubernetes, &c.ControlPlane, &c.Workers, &c.AtOnce, &c.Karpenter,
 		&c.Networking, &c.Balancer, &c.Boothook, &c.Steps,
 	}
 }

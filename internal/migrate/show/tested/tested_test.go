@@ -12,7 +12,7 @@ import (
 const thisCode = "3f08552ed5cb"
 
 var ordinary = Cluster{
-	Cloud: "aws", Executor: "kops", FirstKops: "1.35", LastKops: "1.36", ControlPlane: "one", Workers: "2", AtOnce: "1",
+	Cloud: "aws", Executor: "kops", FirstKops: "1.35", LastKops: "1.36", Kubernetes: "1.34", ControlPlane: "one", Workers: "2", AtOnce: "1",
 	Networking: "cilium", Steps: "set-none scrub",
 }
 
@@ -45,6 +45,7 @@ var (
 	scenario = pass(ordinary)
 	calico   = with(func(c *Cluster) { c.Networking = "calico" })
 	internal = with(func(c *Cluster) { c.Balancer = "internal" })
+	oldest   = with(func(c *Cluster) { c.Kubernetes = "1.31" })
 	printed  = with(func(c *Cluster) { c.Commands = "printed" })
 	several  = with(func(c *Cluster) { c.ControlPlane = "several" })
 )
@@ -58,19 +59,22 @@ func TestTestedNamesWhatTheClosestTestLacks(t *testing.T) {
 		cluster Cluster
 		want    string // after "The closest test"
 	}{
-		"the same cluster":      {Results{scenario}, ordinary, ""},
-		"a smaller cluster":     {Results{scenario}, with(func(c *Cluster) { c.Workers = "1" }), ""},
-		"a row":                 {Results{onFakeNodes(scenario)}, ordinary, "does not cover real nodes or Cilium"},
-		"a fake Cilium":         {Results{pass(with(func(c *Cluster) { c.Networking = "" }))}, ordinary, "does not cover Cilium"},
-		"Cilium with ENI":       {Results{scenario}, with(func(c *Cluster) { c.Networking = "Cilium with ipam: eni" }), "does not cover Cilium with ipam: eni"},
-		"Karpenter":             {Results{scenario}, with(func(c *Cluster) { c.Karpenter = "yes" }), "does not cover Karpenter"},
-		"printed commands":      {Results{scenario}, printed, "does not cover commands that you run yourself"},
-		"only printed commands": {Results{pass(printed)}, ordinary, "does not cover steps that Muster runs itself"},
-		"an unknown kOps":       {Results{scenario}, with(func(c *Cluster) { c.FirstKops = "" }), "does not cover an unknown kOps version"},
-		"a newer kOps":          {Results{scenario, hybridOnGCE}, with(func(c *Cluster) { c.FirstKops = "1.36" }), "does not cover kOps 1.36"},
-		"an upgrade":            {Results{scenario}, with(func(c *Cluster) { c.LastKops = "1.37" }), "does not cover a migration to kOps 1.37"},
-		"three nodes":           {Results{scenario}, several, "does not cover several control-plane nodes"},
-		"a boothook":            {Results{scenario}, with(func(c *Cluster) { c.Boothook = "preserve-hosts" }), "does not cover the step preserve-hosts"},
+		"the same cluster":           {Results{scenario}, ordinary, ""},
+		"a smaller cluster":          {Results{scenario}, with(func(c *Cluster) { c.Workers = "1" }), ""},
+		"a row":                      {Results{onFakeNodes(scenario)}, ordinary, "does not cover real nodes or Cilium"},
+		"a fake Cilium":              {Results{pass(with(func(c *Cluster) { c.Networking = "" }))}, ordinary, "does not cover Cilium"},
+		"Cilium with ENI":            {Results{scenario}, with(func(c *Cluster) { c.Networking = "Cilium with ipam: eni" }), "does not cover Cilium with ipam: eni"},
+		"Karpenter":                  {Results{scenario}, with(func(c *Cluster) { c.Karpenter = "yes" }), "does not cover Karpenter"},
+		"printed commands":           {Results{scenario}, printed, "does not cover commands that you run yourself"},
+		"only printed commands":      {Results{pass(printed)}, ordinary, "does not cover steps that Muster runs itself"},
+		"an unknown kOps":            {Results{scenario}, with(func(c *Cluster) { c.FirstKops = "" }), "does not cover an unknown kOps version"},
+		"a newer kOps":               {Results{scenario, hybridOnGCE}, with(func(c *Cluster) { c.FirstKops = "1.36" }), "does not cover kOps 1.36"},
+		"an upgrade":                 {Results{scenario}, with(func(c *Cluster) { c.LastKops = "1.37" }), "does not cover a migration to kOps 1.37"},
+		"an older Kubernetes":        {Results{scenario}, oldest, "does not cover Kubernetes 1.31"},
+		"a test of that Kubernetes":  {Results{scenario, pass(oldest)}, oldest, ""},
+		"a plan without the version": {Results{scenario}, with(func(c *Cluster) { c.Kubernetes = "" }), ""},
+		"three nodes":                {Results{scenario}, several, "does not cover several control-plane nodes"},
+		"a boothook":                 {Results{scenario}, with(func(c *Cluster) { c.Boothook = "preserve-hosts" }), "does not cover the step preserve-hosts"},
 		"a large cluster": {
 			Results{scenario}, with(func(c *Cluster) { c.Networking, c.Workers, c.AtOnce = "calico", "1000", "100" }),
 			"does not cover Calico, more than 2 workers or replacing 100 workers at once",
@@ -78,6 +82,9 @@ func TestTestedNamesWhatTheClosestTestLacks(t *testing.T) {
 		"two tests do not add up": {
 			Results{pass(calico), pass(internal)}, with(func(c *Cluster) { c.Networking, c.Balancer = "calico", "internal" }),
 			"does not cover an internal load balancer",
+		},
+		"the control plane breaks a tie": {
+			Results{scenario, pass(with(func(c *Cluster) { c.Networking, c.ControlPlane = "", "several" }))}, several, "does not cover Cilium",
 		},
 		"the executor counts most":    {Results{scenario, printedCalico}, printed, "does not cover Cilium or one control-plane node"},
 		"a pass on other code":        {Results{onOtherCode(scenario)}, ordinary, "ran on an earlier commit"},
@@ -154,7 +161,7 @@ func TestEachRecordedPassCoversItsOwnCluster(t *testing.T) {
 
 func TestAClusterIsReadFromItsPlan(t *testing.T) {
 	pl := plan.Plan{Problem: plan.Problem{
-		Cloud: cluster.AWS, Via: plan.Terraform, PreviousKops: "1.34.3", ToKops: kops.Release137, MaxAway: 3,
+		Cloud: cluster.AWS, Via: plan.Terraform, PreviousKops: "1.34.3", ToKops: kops.Release137, Kubernetes: "1.33", MaxAway: 3,
 		Networking: "cilium", VPCPodNetwork: "Cilium with ipam: eni", InternalBalancer: true, Karpenter: true,
 		Groups: []plan.Group{
 			{Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 1}},
@@ -167,7 +174,7 @@ func TestAClusterIsReadFromItsPlan(t *testing.T) {
 
 	want := Cluster{
 		Cloud: "aws", Executor: "terraform", FirstKops: "1.34", LastKops: "1.37", ControlPlane: "one", Workers: "30", AtOnce: "3", Karpenter: "yes",
-		Networking: "Cilium with ipam: eni", Balancer: "internal", Boothook: "preserve-hosts", Steps: "set-none scrub",
+		Kubernetes: "1.33", Networking: "Cilium with ipam: eni", Balancer: "internal", Boothook: "preserve-hosts", Steps: "set-none scrub",
 	}
 	if got := ClusterOf(pl, false); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
