@@ -31,7 +31,7 @@ var Rows = []Row{
 	},
 	{
 		Name: "classic-1.35-1.36", Cloud: cluster.AWS, Balancer: Classic, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 3,
-		Flags: []string{"--api-loadbalancer-type=internal", "--topology=private", "--networking=calico"}, With: "internal, private subnets",
+		Flags: []string{"--api-loadbalancer-type=internal", "--topology=private", "--networking=calico"}, With: "internal, private subnets, Calico",
 		Steps: "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub drop-classic",
 	},
 	{
@@ -48,6 +48,11 @@ var Rows = []Row{
 	},
 	{
 		Name: "nlb-1.35-1.36", Cloud: cluster.AWS, Balancer: NLB, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 1,
+		Flags: []string{"--networking=amazonvpc", "--discovery-store=s3://kops-state/discovery"}, With: "Amazon VPC CNI, IAM roles for service accounts",
+		Steps: "expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub",
+	},
+	{ // README's own path
+		Name: "nlb-1.35-1.36-ha", Cloud: cluster.AWS, Balancer: NLB, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 3,
 		Steps: "expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub",
 	},
 	{

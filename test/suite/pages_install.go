@@ -88,6 +88,8 @@ func (s sources) describeResult(test string) string {
 		result = "passed"
 	case slices.Contains(r.NotRepeated, test):
 		result = "passed before the last fixes"
+	case latest.Passed != "": // the test is newer than the commit
+		result = "passed on a later commit"
 	}
 
 	if latest.FailedSince != "" {
