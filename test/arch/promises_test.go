@@ -21,15 +21,17 @@ func textOf(t *testing.T, name string) string {
 
 func TestEveryRowOfSecurityNamesTestsThatExist(t *testing.T) {
 	exists, named := testNames(t), regexp.MustCompile("`((?:Test|Fuzz)\\w+)`")
-	for line := range strings.Lines(textOf(t, "SECURITY.md")) {
-		names := named.FindAllStringSubmatch(line, -1)
-		statement := strings.HasPrefix(line, "- ") || strings.HasPrefix(line, "| ") && !strings.HasSuffix(line, "| tests |\n")
-		if statement && names == nil {
-			t.Errorf("SECURITY.md names no test for %.80q", line)
-		}
-		for _, name := range names {
-			if !exists[name[1]] {
-				t.Errorf("SECURITY.md names %s, which does not exist", name[1])
+	for _, page := range []string{"SECURITY.md", "docs/daemons/security.md"} {
+		for line := range strings.Lines(textOf(t, page)) {
+			names := named.FindAllStringSubmatch(line, -1)
+			statement := strings.HasPrefix(line, "- ") || strings.HasPrefix(line, "| ") && !strings.HasSuffix(line, "| tests |\n")
+			if statement && names == nil {
+				t.Errorf("%s names no test for %.80q", page, line)
+			}
+			for _, name := range names {
+				if !exists[name[1]] {
+					t.Errorf("%s names %s, which does not exist", page, name[1])
+				}
 			}
 		}
 	}

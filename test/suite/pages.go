@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/show/tested"
 	"github.com/muster-dev/muster/test/e2e"
 	"github.com/muster-dev/muster/test/matrix"
@@ -40,7 +38,6 @@ func readSources() (s sources, err error) {
 var passages = []passage{
 	{"README.md", "tested", summarize},
 	{"README.md", "install", describeInstall},
-	{"docs/guides/clouds.md", "tested", tabulateClouds},
 	{"docs/tested.md", "commit", describeCommit},
 	{"docs/tested.md", "matrix", tabulateMatrix},
 	{"docs/tested.md", "release-suite", tabulateReleaseSuite},
@@ -104,25 +101,6 @@ func summarize(s sources) string {
 		humanize.Count(len(distinct(results, isRow, func(r tested.Result) string { return r.Test })), "test migration"),
 		strings.Join(distinct(results, isRow, func(r tested.Result) string { return r.Cluster.FirstKops }), " and "),
 		humanize.Count(len(distinct(results, isRow, func(r tested.Result) string { return r.Cluster.Cloud })), "emulated cloud"))
-}
-
-func tabulateClouds(s sources) string {
-	t := newTable("cloud", "with kOps", "with Terraform")
-	for _, cloud := range slices.Sorted(maps.Keys(cloudNames)) {
-		nodes := func(via plan.Executor) string {
-			kinds := distinct(s.results,
-				func(r tested.Result) bool {
-					return r.Cluster.Cloud == string(cloud) && r.Cluster.Executor == string(via)
-				},
-				func(r tested.Result) string { return r.Nodes })
-			if kinds == nil {
-				return "untested"
-			}
-			return strings.Join(kinds, " and ") + " nodes"
-		}
-		t.add(cloudNames[cloud], nodes(plan.Kops), nodes(plan.Terraform))
-	}
-	return t.String()
 }
 
 func tabulateMatrix(s sources) string {

@@ -76,9 +76,8 @@ func TestTheMatrixRepeatsOnlyTheRowsThatHaveNotPassed(t *testing.T) {
 		t.Errorf("the result is %+v", got)
 	}
 	for page, text := range map[string]string{
-		"README.md":             "from kOps 1.35, on 1 emulated cloud.\n\n<!--/tested-->\nAfter.",
-		"docs/guides/clouds.md": "| DigitalOcean | untested | untested |\n| GCE | fake nodes | untested |",
-		"docs/tested.md":        "| GCE | 3 | 1.35 to 1.36 | passed |",
+		"README.md":      "from kOps 1.35, on 1 emulated cloud.\n\n<!--/tested-->\nAfter.",
+		"docs/tested.md": "| GCE | 3 | 1.35 to 1.36 | passed |",
 	} {
 		if !strings.Contains(r.read(page), text) {
 			t.Errorf("%s lacks %q:\n%s", page, text, r.read(page))

@@ -25,7 +25,7 @@ const (
 	kinds
 )
 
-// String returns the status of a cluster, as docs/reference/web.md names it.
+// String returns the status of a cluster.
 func (k kind) String() string {
 	return [kinds]string{"needs attention", "migrating", inventory.Blocked.String(), inventory.ReadyToMigrate.String(), "unknown", "migrated", inventory.Ready.String()}[k]
 }
