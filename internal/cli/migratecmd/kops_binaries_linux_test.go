@@ -65,6 +65,11 @@ func TestFindKops(t *testing.T) {
 		"a later patch in PATH":        {files: map[string]string{"bin/kops": "1.36.99"}, last: "1.35.1", want: "bin/kops ", missing: 1},
 		"hybrid":                       {files: map[string]string{"bin/kops": latest}, last: latest, want: "bin/kops bin/kops"},
 		"a later patch has updated it": {files: map[string]string{"bin/kops": latest}, last: "1.36.99", want: " ", missing: 2},
+		"named after their versions": {
+			files: map[string]string{"bin/kops": "1.37.0", "bin/kops-1.36": latest, "bin/kops-1.35.1": "1.35.1"}, last: "1.35.1",
+			want: "bin/kops-1.36 bin/kops-1.35.1",
+		},
+		"named after other versions": {files: map[string]string{"bin/kops-1.36": "1.37.0", "bin/kops-1.35": "1.35.0"}, last: "1.35.1", want: " ", missing: 2},
 		"cached": {
 			files: map[string]string{"muster/kops/kops-" + latest: latest, "muster/kops/kops-1.35.1": "1.35.1"}, last: "1.35.1",
 			want: "muster/kops/kops-" + latest + " muster/kops/kops-1.35.1",

@@ -15,12 +15,11 @@ import (
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-// FindKops returns the first binary of this machine whose version is accepted: $KOPS, kops in PATH, or the wanted version in the cache.
-// It returns nil if there is none. state is the URL of the state store.
+// FindKops returns the first binary of this machine whose version is accepted: $KOPS, kops or one of [versionedNames] in PATH, or the
+// wanted version in the cache. It returns nil if there is none. state is the URL of the state store.
 func FindKops(ctx context.Context, open kopsbin.Opener, state, wanted string, accepts func(version string) bool) *kopsbin.Kops {
-	dir, _ := download.DefaultDir() // without one, nothing is in the cache
-	cached, _ := download.Cache{Dir: dir}.Path(wanted)
-	for _, path := range []string{os.Getenv("KOPS"), "kops", cached} {
+	cached, _ := cachedKops(wanted)
+	for _, path := range slices.Concat([]string{os.Getenv("KOPS"), "kops"}, versionedNames(wanted), []string{cached}) {
 		if path == "" {
 			continue
 		}
@@ -31,55 +30,61 @@ func FindKops(ctx context.Context, open kopsbin.Opener, state, wanted string, ac
 	return nil
 }
 
-// InstalledKops returns a function for [Options.FindKops]. It prefers the binary that muster migrate has downloaded, and then
-// kops in PATH, if that is of the same release. It runs kops at most once, and downloads nothing.
-func InstalledKops(ctx context.Context) func(version string) string {
-	releaseInPath := sync.OnceValues(func() (kops.Release, error) {
-		_, release, err := kopsbin.Open(ctx, "kops", "")
-		return release, err
-	})
+// versionedNames returns the names by which printed commands and the manual call a version of kOps: with its patch, and without.
+func versionedNames(version string) []string {
+	release, err := kops.ParseAnyRelease(version)
+	if err != nil {
+		return nil
+	}
+	return []string{shell.KopsOfVersion(version), shell.KopsOfVersion(release.String())}
+}
+
+func cachedKops(version string) (path string, present bool) {
 	dir, _ := download.DefaultDir() // without one, nothing is in the cache
+	return download.Cache{Dir: dir}.Path(version)
+}
+
+// InstalledKops returns a function for [Options.FindKops]. It prefers the binary that muster migrate has downloaded, and then
+// one of the same release in PATH. It runs each binary at most once, and downloads nothing.
+func InstalledKops(ctx context.Context) func(version string) string {
+	firstOfRelease := releaseFinder(ctx, kopsbin.Open, "")
 	return func(version string) string {
-		if path, present := (download.Cache{Dir: dir}).Path(version); present {
+		if path, present := cachedKops(version); present {
 			return path
 		}
-		wanted, err := kops.ParseAnyRelease(version)
-		if err != nil {
-			return ""
-		}
-		if release, err := releaseInPath(); err == nil && release == wanted {
-			return "kops"
-		}
-		return ""
+		return firstOfRelease(version, "kops")
 	}
 }
 
-// NamedOrInstalledKops is like [InstalledKops] for a run, which may have been given binaries. It returns the first of kops in PATH,
-// the named binaries, $KOPS and the downloaded one that has the release of a version. It runs each at most once, and only when it is called.
+// NamedOrInstalledKops is like [InstalledKops] for a run, which may have been given binaries. It prefers kops in PATH, the named
+// binaries, $KOPS and the downloaded one, in that order.
 func NamedOrInstalledKops(ctx context.Context, open kopsbin.Opener, state string, named ...string) func(version string) string {
+	firstOfRelease := releaseFinder(ctx, open, state)
+	return func(version string) string {
+		cached, _ := cachedKops(version)
+		return firstOfRelease(version, slices.Concat([]string{"kops"}, named, []string{os.Getenv("KOPS"), cached})...)
+	}
+}
+
+// releaseFinder returns a function that finds the first of some binaries, or else of [versionedNames], that has the release of a version.
+func releaseFinder(ctx context.Context, open kopsbin.Opener, state string) func(version string, paths ...string) string {
 	var mu sync.Mutex
 	releases := map[string]kops.Release{} // by path; 0 for a binary that does not work
-	releaseOf := func(path string) kops.Release {
+
+	return func(version string, paths ...string) string {
 		mu.Lock()
 		defer mu.Unlock()
-		if _, known := releases[path]; !known {
-			_, release, err := open(ctx, path, state)
-			if err != nil {
-				release = 0
-			}
-			releases[path] = release
-		}
-		return releases[path]
-	}
-	return func(version string) string {
+
 		wanted, err := kops.ParseAnyRelease(version)
 		if err != nil {
 			return ""
 		}
-		dir, _ := download.DefaultDir() // without one, nothing is in the cache
-		cached, _ := download.Cache{Dir: dir}.Path(version)
-		for _, path := range slices.Concat([]string{"kops"}, named, []string{os.Getenv("KOPS"), cached}) {
-			if path != "" && releaseOf(path) == wanted {
+
+		for _, path := range slices.Concat(paths, versionedNames(version)) {
+			if _, known := releases[path]; !known && path != "" {
+				_, releases[path], _ = open(ctx, path, state)
+			}
+			if releases[path] == wanted {
 				return path
 			}
 		}

@@ -62,3 +62,17 @@ func TestTheAdvisedExportRunsAKopsThatCanServeTheCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestAdviceUsesAKopsThatIsNamedAfterItsRelease(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir)
+	t.Setenv("XDG_CACHE_HOME", dir)
+	if err := os.WriteFile(filepath.Join(dir, "kops-1.35"), []byte("#!/bin/sh\necho 1.35.1\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	find := InstalledKops(t.Context())
+	if old, other := find("1.35.1"), find("1.36.2"); old != "kops-1.35" || other != "" {
+		t.Errorf("found %q for 1.35.1, and %q for 1.36.2", old, other)
+	}
+}
