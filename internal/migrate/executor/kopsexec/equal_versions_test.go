@@ -97,7 +97,7 @@ func TestKopsListsOnlyTheInstanceThatWasLaunchedFromAnEqualVersion(t *testing.T)
 			}
 		})
 		r, progress := s.reconcileOnce(f, reconcile.Config{}, nil)
-		if launched := s.group("nodes-a").Instances[2].ID; r.Ended != runstate.EndedWaiting || !strings.HasSuffix(r.Why, "it lists "+launched) {
+		if launched := s.group("nodes-a").Instances[2].ID; r.Ended != runstate.EndedWaiting || !strings.Contains(r.Why, "it lists "+launched+"; run: ") {
 			t.Errorf("%+v; want it to wait for %s alone\n%s", r, launched, progress)
 		}
 	})

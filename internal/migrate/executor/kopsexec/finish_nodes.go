@@ -14,15 +14,16 @@ import (
 // nothingToReplaceAction waits for the operator if kOps would replace nodes that the plan did not: a bastion, or nodes that an add-on
 // marked after they were replaced.
 func (e *Executor) nothingToReplaceAction() reconcile.Action {
+	command := e.env.ShellWith(e.env.Kops).Kops("rolling-update cluster").Add("--yes")
 	return reconcile.Action{
 		ID: "final-nodes", Manual: true,
-		What: "replace the nodes that kOps still lists, if there are any, with: " + e.env.ShellWith(e.env.Kops).Kops("rolling-update cluster").Add("--yes").String(),
+		What: "check that kOps has no node left to replace",
 		Gates: []reconcile.Gate{e.env.VerdictGate("kops rolling-update cluster has no node to replace", 0, func(ctx context.Context, w step.Snapshot) (journal.Verdict, string) {
 			switch ids, err := e.needUpdate(ctx, w); {
 			case err != nil:
 				return reconcile.Undecided(err)
 			case len(ids) > 0:
-				return journal.Fail, "it lists " + describeInstances(ids)
+				return journal.Fail, fmt.Sprintf("it lists %s; run: %s", describeInstances(ids), command)
 			}
 			return journal.Pass, "every instance has its group's configuration, and no add-on has marked a Node"
 		})},

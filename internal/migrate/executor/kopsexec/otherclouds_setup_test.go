@@ -132,7 +132,7 @@ func (s *elsewhere) runPlan(f plan.File, c reconcile.Config, want string) reconc
 			if err := s.runKops(s.t.Context(), f.KopsVersion(), []string{"update", "cluster", "--yes"}); err != nil {
 				s.t.Fatal(err)
 			}
-		case turn < 2 && strings.Contains(r.Why, "that kOps still lists"): // on OpenStack, an edit of the spec makes a bastion outdated too
+		case turn < 2 && strings.Contains(r.Why, "no node left to replace"): // on OpenStack, an edit of the spec makes a bastion outdated too
 			bastions, _ := lists.Find(s.see().Cloud.Groups, func(g cloud.Group) bool { return g.Role == cluster.RoleBastion })
 			if err := s.site.Kops(s.t.Context(), "1.36.2", "delete", "instance", bastions.Instances[0].ID, "--cloudonly", "--surge=false", "--yes"); err != nil {
 				s.t.Fatal(err)

@@ -130,6 +130,10 @@ func (o stateInput) manualAction() (since time.Time, what string, ok bool) {
 	}
 	var action journal.IntentDetail
 	err := o.lastEntryMatching(func(e journal.Entry) bool { return e.Kind == journal.Intent && e.Action == check.Action }).Decode(&action)
+	var missing journal.GateDetail
+	if check.Decode(&missing) == nil && missing.Reason != "" {
+		action.What += ": " + missing.Reason
+	}
 	return check.Time, action.What, err == nil && action.Manual
 }
 
