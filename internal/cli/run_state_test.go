@@ -236,7 +236,7 @@ func (s *runSetup) webPage() (page string) {
 	defer running.Wait()
 	defer stop()
 	running.Go(func() { _ = board.Run(ctx) }) // it ends with its context
-	address := "http://localhost/?" + url.Values{"cluster": {s.name()}, "state": {s.store.URL()}}.Encode()
+	address := "http://localhost" + board.Path() + "?" + url.Values{"cluster": {s.name()}, "state": {s.store.URL()}}.Encode()
 	s.await("web shows the run", func() bool {
 		answer := httptest.NewRecorder()
 		board.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, address, nil))

@@ -157,15 +157,14 @@ func (d *sampleDesk) webPage(row inventory.Row) string {
 	var serving sync.WaitGroup
 	defer serving.Wait()
 	defer stop()
-	serving.Go(func() {
-		_ = web.New(web.Config{
-			Inventory: inventory.Config{Stores: []store.Store{d.store}},
-			Take:      func(context.Context, inventory.Config) ([]inventory.Row, error) { return []inventory.Row{row}, nil },
-			Shell:     func(state, name string) shell.Target { return shell.Target{Name: name, State: state} },
-		}).Serve(ctx, l) // the page shows whether it has served
+	board := web.New(web.Config{
+		Inventory: inventory.Config{Stores: []store.Store{d.store}},
+		Take:      func(context.Context, inventory.Config) ([]inventory.Row, error) { return []inventory.Row{row}, nil },
+		Shell:     func(state, name string) shell.Target { return shell.Target{Name: name, State: state} },
 	})
+	serving.Go(func() { _ = board.Serve(ctx, l) }) // the page shows whether it has served
 	for ; ; time.Sleep(20 * time.Millisecond) {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s/?%s", l.Addr(), url.Values{"cluster": {row.Name}, "state": {row.Store}}.Encode()), nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s%s?%s", l.Addr(), board.Path(), url.Values{"cluster": {row.Name}, "state": {row.Store}}.Encode()), nil)
 		d.must(err)
 		response, err := http.DefaultClient.Do(request)
 		d.must(err)

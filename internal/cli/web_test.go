@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 )
 
-func TestWebServesAStateStoreUntilItIsInterrupted(t *testing.T) {
+func TestWebAnswersOnlyAtTheAddressThatItHasPrinted(t *testing.T) {
 	const spec = "{apiVersion: kops.k8s.io/v1alpha2, kind: Cluster, metadata: {name: bare.k8s.local}, spec: {cloudProvider: aws}}"
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, fstest.MapFS{"bare.k8s.local/config": {Data: []byte(spec)}}); err != nil {
@@ -43,6 +43,17 @@ func TestWebServesAStateStoreUntilItIsInterrupted(t *testing.T) {
 		page, _ = io.ReadAll(answer.Body)
 		answer.Body.Close()
 	}
+
+	answer, err := http.Get("http://" + strings.Split(url, "/")[2] + "/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, _ := io.ReadAll(answer.Body)
+	answer.Body.Close()
+	if answer.StatusCode != http.StatusNotFound || strings.Contains(string(page), "bare") || strings.Contains(string(page), strings.Split(url, "/")[3]) {
+		t.Errorf("without the secret: %s\n%s", answer.Status, page)
+	}
+
 	var refusal strings.Builder
 	code := cli.Run(ctx, console.Streams{Out: io.Discard, Err: &refusal}, []string{"web", "--no-cloud", "--listen", strings.Split(url, "/")[2]})
 	if code != cli.ExitUsage || !strings.Contains(refusal.String(), "is already in use") || !strings.Contains(refusal.String(), "--listen 127.0.0.1:0") {

@@ -171,7 +171,7 @@ func (e *estate) serve(browser context.Context) (s sheet, stop func()) {
 	serving.Go(func() { board.Serve(ctx, l) })
 	e.t.Cleanup(serving.Wait)
 	s = open(e.t, browser, "")
-	s.url = "http://" + l.Addr().String() + "/"
+	s.url = "http://" + l.Addr().String() + board.Path()
 	s.setScreen(1280, "light", "screen")
 	return s, stop
 }

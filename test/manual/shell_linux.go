@@ -218,12 +218,12 @@ func (p *Process) signal(sig syscall.Signal) {
 	}
 }
 
-// AwaitPage waits until the muster web of this process serves a text at its default address.
+// AwaitPage waits until the muster web of this process serves a text at the address that it has printed.
 func (p *Process) AwaitPage(text string) {
 	p.t.Helper()
 	client := http.Client{Timeout: time.Minute}
 	p.Await("the page shows "+text, func() bool {
-		response, err := client.Get("http://127.0.0.1:7949/")
+		response, err := client.Get(strings.TrimSpace(p.Stdout()))
 		if err != nil {
 			return false
 		}

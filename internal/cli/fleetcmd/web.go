@@ -35,8 +35,8 @@ func NewWeb(s console.Streams) *cobra.Command {
 live progress of its migration. It reads the journals in the state stores, so
 muster reconcile can run on another machine. It changes nothing.
 
-It prints the address of the page, and runs until you interrupt it. There is no
-login. It listens only on loopback, where every user of this machine can read it.
+It prints the address of the page, and runs until you interrupt it. The address has
+a secret, which changes at each start, so other users of this machine cannot read it.
 
 ` + console.ExitCodes,
 		Example: "  muster web --state s3://kops-state\n  muster web --dir /tmp/muster-lab",
@@ -51,7 +51,7 @@ login. It listens only on loopback, where every user of this machine can read it
 
 func (o *webOptions) serve(ctx context.Context, s console.Streams, patterns []string) error {
 	if host, _, err := net.SplitHostPort(o.listen); err != nil || !web.IsLoopback(host) {
-		return console.Usagef("--listen %q; want a loopback address such as 127.0.0.1:7949, since the page has no login; to connect from another machine, use ssh -L", o.listen)
+		return console.Usagef("--listen %q; want a loopback address such as 127.0.0.1:7949, since the page is not encrypted; to connect from another machine, use ssh -L", o.listen)
 	}
 	cfg, err := o.webServerConfig(ctx, s, patterns)
 	if err != nil {
@@ -65,10 +65,12 @@ func (o *webOptions) serve(ctx context.Context, s console.Streams, patterns []st
 		return console.Usagef("%w; pass another address with --listen", err)
 	}
 	defer l.Close()
-	if _, err := fmt.Fprintf(s.Out, "http://%s/\n", l.Addr()); err != nil {
+
+	board := web.New(cfg)
+	if _, err := fmt.Fprintf(s.Out, "http://%s%s\n", l.Addr(), board.Path()); err != nil {
 		return err
 	}
-	return web.New(cfg).Serve(ctx, l)
+	return board.Serve(ctx, l)
 }
 
 func (o *webOptions) webServerConfig(ctx context.Context, s console.Streams, patterns []string) (cfg web.Config, err error) {

@@ -7,6 +7,7 @@
 // # Invariants
 //
 //   - Nothing is written to a state store, and no request waits for one.
+//   - Pages are served only below [Board.Path], since every user of a machine can connect to its loopback address.
 //   - Data that can no longer be read is marked as such, never silently shown as current.
 //   - Pages are built with package page, which escapes; they load nothing from elsewhere.
 package web
@@ -14,6 +15,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"maps"
 	"slices"
 	"sync"
@@ -51,7 +53,8 @@ type Config struct {
 
 // Board has the latest known state of a fleet, and serves it as pages. [Board.Run] keeps it up to date.
 type Board struct {
-	cfg Config
+	cfg  Config
+	path string
 
 	mu          sync.Mutex // guards what follows
 	clusters    map[id]*clusterState
@@ -85,6 +88,7 @@ func (m clusterState) isAuditOutdated() bool {
 // New returns the web dashboard of a fleet's audits and migrations. It has no data until [Board.Run] is called.
 func New(cfg Config) *Board {
 	b := &Board{cfg: cfg, clusters: map[id]*clusterState{}, waves: map[string]fleet.Control{}, warnings: map[string]string{}, lastRequest: time.Now()}
+	b.path = "/" + rand.Text() + "/"
 	b.cfg.Inventory.Progress = func(done, of int) {
 		b.mu.Lock()
 		defer b.mu.Unlock()

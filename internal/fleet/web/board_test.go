@@ -96,7 +96,7 @@ func (s *setup) ask(method, url, version string) *httptest.ResponseRecorder {
 // shows checks what the page of c0 says after two polls.
 func (s *setup) shows(texts ...string) {
 	s.t.Helper()
-	url := "http://localhost/" + id{s.URL(), "c0"}.href()
+	url := "http://localhost" + s.board.Path() + id{s.URL(), "c0"}.href()
 	s.ask("GET", url, "")
 	time.Sleep(2 * pollInterval)
 	_, got, _ := strings.Cut(s.ask("GET", url, "").Body.String(), "<main>")
@@ -222,7 +222,7 @@ func TestReadsGrowNeitherWithTheFleetNorWithAJournalAndStopWithoutReaders(t *tes
 		}
 		s.ready.Store(true)
 		s.shows(">not running<")
-		if got := s.ask("GET", "http://localhost/", "").Body.String(); !strings.Contains(got, "499 of 500 clusters ready") {
+		if got := s.ask("GET", "http://localhost"+s.board.Path(), "").Body.String(); !strings.Contains(got, "499 of 500 clusters ready") {
 			s.t.Error("the fleet was not audited again when somebody came back")
 		}
 	})
@@ -230,7 +230,7 @@ func TestReadsGrowNeitherWithTheFleetNorWithAJournalAndStopWithoutReaders(t *tes
 
 func TestAnswers(t *testing.T) {
 	play(t, 30, func(s *setup) {
-		version := s.ask("GET", "http://localhost/", "").Header().Get("ETag")
+		version := s.ask("GET", "http://localhost"+s.board.Path(), "").Header().Get("ETag")
 		time.Sleep(3 * pollInterval)
 		for _, tt := range []struct {
 			method, url, version string
@@ -238,8 +238,9 @@ func TestAnswers(t *testing.T) {
 		}{
 			{"GET", "http://[::1]:8000/", "", http.StatusOK},
 			{"GET", "http://127.0.0.1:7949/", version, http.StatusNotModified},
-			{"GET", "http://localhost/other", "", http.StatusNotFound},
-			{"POST", "http://localhost/", "", http.StatusMethodNotAllowed},
+			{"GET", "http://localhost/", "", http.StatusNotFound},
+			{"GET", "http://localhost" + New(Config{}).Path(), "", http.StatusNotFound},
+			{"POST", "http://localhost" + s.board.Path(), "", http.StatusMethodNotAllowed},
 			{"GET", "http://localhost.example/", "", http.StatusForbidden},
 		} {
 			if got := s.ask(tt.method, tt.url, tt.version).Code; got != tt.want {

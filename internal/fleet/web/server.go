@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"crypto/sha256"
+	"crypto/subtle"
 	"fmt"
 	"net"
 	"net/http"
@@ -27,6 +28,9 @@ func (b *Board) Serve(ctx context.Context, l net.Listener) error {
 	return context.Cause(ctx)
 }
 
+// Path returns the path of the pages, which nobody can guess. A cookie would not do: browsers send it to every port of a host.
+func (b *Board) Path() string { return b.path }
+
 // IsLoopback reports whether a host is this machine, without asking a resolver.
 func IsLoopback(host string) bool {
 	addr, err := netip.ParseAddr(host)
@@ -39,14 +43,16 @@ func (b *Board) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", "frame-ancestors 'none'") // the rest is in the page, which may be a file
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-store")
+	h.Set("Referrer-Policy", "no-referrer")
+
 	switch {
 	case !IsLoopback((&url.URL{Host: r.Host}).Hostname()): // any site can make its own name resolve to loopback
 		http.Error(w, "muster web accepts requests only for localhost or a loopback address", http.StatusForbidden)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		h.Set("Allow", "GET, HEAD")
 		http.Error(w, "muster web is read-only; use muster reconcile to control a run", http.StatusMethodNotAllowed)
-	case r.URL.Path != "/":
-		http.NotFound(w, r)
+	case subtle.ConstantTimeCompare([]byte(r.URL.Path), []byte(b.path)) != 1:
+		http.Error(w, "open the whole address that muster web has printed; it changes at each start", http.StatusNotFound)
 	default:
 		html := b.renderRequestedPage(r.URL.Query())
 		h.Set("ETag", fmt.Sprintf(`"%x"`, sha256.Sum256([]byte(html))))
