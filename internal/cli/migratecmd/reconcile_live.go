@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/awslogin"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -35,6 +36,11 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 		Out: out, In: in, Plan: cfg.Plan, Stages: stages, Journal: readEntries(ctx, cfg),
 		OperatorApplies: o.flags.OperatorApplies(cfg.Plan.Problem.Via), Verbose: o.verbose, Keys: runKeys(cfg),
 	})
+	if question.CanAsk(s) {
+		login := awslogin.FromContext(ctx)
+		login.ShareTerminal(view.LendTerminal)
+		defer login.ShareTerminal(nil)
+	}
 	// The display lasts until the run has ended, also after an interrupt.
 	showing, end := context.WithCancel(context.WithoutCancel(ctx))
 	var shown sync.WaitGroup
@@ -88,6 +94,14 @@ func (f *runFlags) resumeCommand(d journal.Direction) shell.Line {
 		return command
 	}
 	return command.Add("--yes")
+}
+
+// resumeAfterRollbackCommand returns the command that continues a run which was rolled back to a step. muster migrate --yes does not.
+func (f *runFlags) resumeAfterRollbackCommand() shell.Line {
+	if f.short && !f.omitsYes && f.Dir == "" {
+		return f.Shell().Muster("reconcile cluster").Add("%s --yes", f.resumeArgs)
+	}
+	return f.resumeCommand(journal.Forward)
 }
 
 // replanCommand returns the command that begins the migration again, after its run has ended.

@@ -226,6 +226,48 @@ func TestACredentialProcessRunsAgainWhenTheOperatorSaysSo(t *testing.T) {
 	r.must(<-ended)
 }
 
+func TestACredentialProcessCanAskForAnMFACodeDuringARun(t *testing.T) {
+	r := newLoginRun(t, plan.StepRollWorkers)
+	script, tty := filepath.Join(t.TempDir(), "credentials"), r.m.s.In.(*os.File)
+	t.Setenv("PATH", "/bin:/usr/bin")
+	r.must(os.WriteFile(os.Getenv("AWS_CONFIG_FILE"), []byte("[profile platform]\ncredential_process = sh "+script+"\n"), 0o600))
+	const credentials = `echo '{"Version": 1, "AccessKeyId": "id", "SecretAccessKey": "key"}'`
+	r.must(os.WriteFile(script, []byte(credentials), 0o600))
+
+	stdin, stderr := os.Stdin, os.Stderr // which the SDK gives to the program
+	os.Stdin, os.Stderr = tty, tty
+	t.Cleanup(func() { os.Stdin, os.Stderr = stdin, stderr })
+
+	var err error
+	r.ctx = awslogin.NewContext(r.ctx)
+	r.bucket, err = s3.Open(r.ctx, s3.Config{Bucket: "kops-state"})
+	r.must(err)
+
+	asks, renewed := make(chan struct{}), make(chan error, 1)
+	r.do(func(ctx context.Context) error {
+		r.attempts = 2
+		<-asks
+		renewed <- awslogin.FromContext(r.ctx).Check(ctx)
+		<-ctx.Done()
+		return ctx.Err()
+	})
+	wait := r.start(r.m.s)
+	r.term.AwaitPasteMode()
+
+	r.must(os.WriteFile(script, []byte(`sleep 0.2; echo "MFA code:" >&2; read code; [ "$code" = 123456 ] && `+credentials), 0o600))
+	close(asks)
+	r.term.Expect(`^MFA code:`)
+	r.term.Paste("123456")
+	r.term.Type("\n")
+	r.must(<-renewed)
+
+	r.term.AwaitPasteMode()
+	r.term.Type("p")
+	r.term.Expect(`pausing after the current action`)
+	r.interrupt()
+	_, _ = wait()
+}
+
 func TestTheWaitForALoginHasADeadline(t *testing.T) {
 	r := newLoginRun(t, plan.StepRollWorkers)
 	r.must(os.RemoveAll(filepath.Join(r.sso.Home, ".aws", "sso"))) // so that no attempt needs the network

@@ -4,6 +4,7 @@
 //
 //   - Credentials are renewed well before they expire, because AWS goes by its own clock.
 //   - If an early renewal fails, the old credentials are used for as long as they last.
+//   - A credential_process may ask for an MFA code, so one that has failed is not run again and again; see [Login.ShareTerminal].
 //   - If AWS answers that credentials have expired, they are renewed, and the call is repeated once.
 //   - Every failure to get credentials is an [*Error], which contains no secret.
 package awslogin
@@ -38,6 +39,7 @@ type Login struct {
 	own    *cache
 	roles  map[string]*cache
 	watch  *Watch
+	lend   func() (takeBack func()) // nil unless the terminal is shared
 }
 
 type loginKey struct{}

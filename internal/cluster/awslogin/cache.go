@@ -34,6 +34,7 @@ type cache struct {
 	due      time.Time // of the next renewal, by the wall clock, which also runs while the machine sleeps; zero for never
 	failure  *Error    // of the last renewal
 	renewal  *renewal  // nil unless one is in progress
+	attended bool      // a credential_process has had the operator's terminal
 }
 
 // A renewal is shared by all calls that need it. It outlives the call that has begun it, by at most renewalTimeout.
@@ -131,6 +132,9 @@ func (c *cache) lastExpiry() (_ time.Time, isLast bool) {
 
 // isDue reports whether a renewal is needed. The caller holds mu, as for the next two methods.
 func (c *cache) isDue() bool {
+	if c.attended && c.failure.IsRefusal() {
+		return false // until the operator asks for it
+	}
 	if c.due.IsZero() {
 		return !c.current.HasKeys()
 	}
@@ -157,6 +161,10 @@ func (c *cache) startRenewal(ctx context.Context) *renewal {
 	c.renewal = r
 	go func() {
 		defer close(r.done)
+		if giveBack := c.borrowTerminal(); giveBack != nil {
+			defer giveBack()
+		}
+
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewalTimeout)
 		defer cancel()
 
@@ -165,6 +173,20 @@ func (c *cache) startRenewal(ctx context.Context) *renewal {
 		}
 	}()
 	return r
+}
+
+// borrowTerminal is [Login.borrowTerminal] for credentials that a program gives. It returns nil for all others.
+func (c *cache) borrowTerminal() (giveBack func()) {
+	if c.source.kind != fromProcess {
+		return nil
+	}
+	giveBack = c.login.borrowTerminal()
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.attended = c.attended || giveBack != nil
+	return giveBack
 }
 
 // finishRenewal records the result of a renewal. It returns what to tell a watch, or nil.
@@ -186,6 +208,9 @@ func (c *cache) finishRenewal(fresh aws.Credentials, err error) func(*Watch) {
 	}
 
 	c.due = now().Add(min(max(time.Until(expires)/3, minPause), maxPause))
+	if c.source.kind == fromProcess && failure.IsRefusal() {
+		c.due = expires // without an operator, it gets one more try
+	}
 	if wasRefused || !failure.IsRefusal() || !c.current.CanExpire {
 		return nil
 	}

@@ -133,3 +133,42 @@ func TestAnInstanceKeepsItsCredentialsWhileTheMetadataServiceIsDown(t *testing.T
 		}
 	})
 }
+
+func TestACredentialProcessThatHasFailedIsNotRunAgainAndAgain(t *testing.T) {
+	for _, tt := range []struct {
+		inTerminal bool
+		wantRuns   int32
+	}{{true, 2}, {false, 3}} {
+		synctest.Test(t, func(t *testing.T) {
+			i := &issuer{life: time.Hour}
+			c := i.cache(fromProcess)
+			var lent, returned atomic.Int32
+			if tt.inTerminal {
+				c.login.ShareTerminal(func() func() {
+					lent.Add(1)
+					return func() { returned.Add(1) }
+				})
+			}
+			if _, err := c.Retrieve(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+
+			i.err.Store(new(errors.New("no MFA code")))
+			for began := time.Now(); time.Since(began) <= time.Hour; time.Sleep(5 * time.Second) {
+				_, _ = c.Retrieve(t.Context())
+			}
+			if runs := i.asked.Load(); runs != tt.wantRuns || tt.inTerminal && (lent.Load() != runs || returned.Load() != runs) {
+				t.Errorf("%+v: it has run %d times; the terminal was lent %d times, and returned %d times", tt, runs, lent.Load(), returned.Load())
+			}
+
+			i.err.Store(nil)
+			if err := c.renew(t.Context()); err != nil {
+				t.Errorf("on request: %v", err)
+			}
+			time.Sleep(2 * time.Hour)
+			if _, err := c.Retrieve(t.Context()); err != nil {
+				t.Errorf("the next renewal: %v", err)
+			}
+		})
+	}
+}

@@ -40,3 +40,24 @@ func (l *Login) tell(event func(*Watch)) {
 		event(l.watch)
 	}
 }
+
+// ShareTerminal calls lend before each run of a credential_process, which may ask in the terminal, and takeBack after it. If the program
+// fails, only [Login.Check] runs it again, since an operator is there to say when. A nil lend ends the sharing.
+func (l *Login) ShareTerminal(lend func() (takeBack func())) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.lend = lend
+}
+
+// borrowTerminal returns the function that gives the terminal back, or nil if it is not shared.
+func (l *Login) borrowTerminal() (giveBack func()) {
+	l.mu.Lock()
+	lend := l.lend
+	l.mu.Unlock()
+
+	if lend == nil {
+		return nil
+	}
+	return lend()
+}

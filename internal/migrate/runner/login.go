@@ -48,10 +48,13 @@ func (r *Runner) MissingLogin(ctx context.Context, result reconcile.Result, err 
 		return nil
 	}
 
+	if r.lapse != nil { // a check would run a credential_process that has just failed
+		return r.lapse
+	}
 	if missing, _ := errors.AsType[*awslogin.Error](awslogin.FromContext(ctx).Check(ctx)); missing.IsRefusal() {
 		return missing
 	}
-	return r.lapse // after which the operator may have logged in already
+	return nil
 }
 
 // Reopen prepares the runner to continue a run that has ended for lack of a login, as the same command would. held is that run's

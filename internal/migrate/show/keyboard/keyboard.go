@@ -14,6 +14,7 @@ package keyboard
 import (
 	"io"
 	"os"
+	"sync"
 )
 
 // The control sequences of xterm's bracketed paste mode.
@@ -30,6 +31,9 @@ const (
 type Keyboard struct {
 	tty     terminal
 	restore func()
+
+	mu        sync.Mutex // held during a read; guards suspended
+	suspended bool
 }
 
 // Open prepares a terminal for [Keyboard.ReadKey], and discards what was typed before. The caller closes the keyboard.
@@ -45,7 +49,7 @@ func Open(f *os.File) (*Keyboard, error) {
 	}
 	tty.send(markPastes)
 
-	return &Keyboard{tty, restore}, nil
+	return &Keyboard{tty: tty, restore: restore}, nil
 }
 
 // Close restores the terminal's modes.
@@ -54,8 +58,37 @@ func (k *Keyboard) Close() {
 	k.restore()
 }
 
+// Suspend leaves the terminal to another program, in its former modes. out leads to the terminal too, and need not wait for it.
+func (k *Keyboard) Suspend(out io.Writer) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	k.suspended = true
+	k.restore()
+	_, _ = io.WriteString(out, StopMarkingPastes)
+}
+
+// Resume undoes [Keyboard.Suspend], and discards what the other program has not read.
+func (k *Keyboard) Resume(out io.Writer) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	if _, err := k.tty.passKeys(); err != nil {
+		return // the terminal is gone
+	}
+	_, _ = readBurst(k.tty.read, burst{}) // the next read has the same error
+	_, _ = io.WriteString(out, markPastes)
+	k.suspended = false
+}
+
 // ReadKey returns the key that was pressed, or at once 0 if there is no input. It reads a paste to its end, and returns [ErrPasted].
 func (k *Keyboard) ReadKey() (rune, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.suspended {
+		return 0, nil
+	}
+
 	b, err := readBurst(k.tty.read, burst{})
 	switch {
 	case err != nil:

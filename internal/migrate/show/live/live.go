@@ -67,6 +67,8 @@ type View struct {
 	model     model
 	lastPlain time.Time // when figures were last printed
 	stopped   bool
+	lent      bool               // another program has the terminal
+	keyboard  *keyboard.Keyboard // nil unless keys are read
 }
 
 var (
@@ -102,6 +104,7 @@ func (v *View) Run(ctx context.Context) error {
 		keys, err := keyboard.Open(v.cfg.In)
 		if err == nil {
 			defer keys.Close()
+			v.useKeyboard(keys)
 			reading.Go(func() { v.readKeys(ctx, keys.ReadKey) })
 		} else {
 			v.updateModelAndRedraw(func(m *model) { m.keys = nil })
@@ -119,16 +122,52 @@ func (v *View) Run(ctx context.Context) error {
 	reading.Wait()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.stopped = true
+	v.stopped, v.keyboard = true, nil
 	v.screen.Clear()
 	return nil
 }
+
+func (v *View) useKeyboard(keys *keyboard.Keyboard) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+
+	v.keyboard = keys
+	if v.lent {
+		keys.Suspend(v.cfg.Out)
+	}
+}
+
+// LendTerminal lets another program ask a question. Until takeBack is called, the view reads no keys, and prints only permanent lines.
+func (v *View) LendTerminal() (takeBack func()) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+
+	if v.isDrawing() {
+		v.screen.Clear()
+	}
+	v.lent = true
+	if v.keyboard != nil {
+		v.keyboard.Suspend(v.cfg.Out)
+	}
+
+	return func() {
+		v.updateModelAndRedraw(func(*model) {
+			v.lent = false
+			if v.keyboard != nil {
+				v.keyboard.Resume(v.cfg.Out)
+			}
+		})
+	}
+}
+
+// isDrawing reports whether the lines at the bottom are redrawn now. The caller holds mu.
+func (v *View) isDrawing() bool { return v.interactive && !v.stopped && !v.lent }
 
 func (v *View) updateModelAndRedraw(change func(*model)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	change(&v.model)
-	if v.interactive && !v.stopped {
+	if v.isDrawing() {
 		v.draw()
 	}
 }
@@ -149,7 +188,7 @@ func (v *View) printStyled(s style, format string, args ...any) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	text := removeControlCharacters(fmt.Sprintf(format, args...))
-	if v.interactive && !v.stopped {
+	if v.isDrawing() {
 		v.screen.printAbove(s, text)
 		v.draw()
 		return
