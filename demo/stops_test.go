@@ -96,11 +96,15 @@ func (w *trigger) WriteString(s string) (int, error) { return w.Write([]byte(s))
 
 // migrateUntil runs the migration, and calls do when the output has a text. do gets the function that presses Ctrl-C.
 func (p *pipeline) migrateUntil(text string, do func(pressCtrlC func())) string {
+	return p.runUntil("migrate "+clusterName+" --yes", text, do)
+}
+
+func (p *pipeline) runUntil(command, text string, do func(pressCtrlC func())) string {
 	ctx, pressCtrlC := context.WithCancel(runner.WithBackends(p.t.Context(), p.backends))
 	defer pressCtrlC()
 
 	out := &trigger{text: text, fire: func() { do(pressCtrlC) }}
-	cli.Run(ctx, console.Streams{In: strings.NewReader(""), Out: out, Err: out}, []string{"migrate", clusterName, "--yes"})
+	cli.Run(ctx, console.Streams{In: strings.NewReader(""), Out: out, Err: out}, strings.Fields(command))
 	if out.fire != nil {
 		p.t.Fatalf("the migration has not printed %q:\n%s", text, out)
 	}
@@ -213,6 +217,47 @@ func TestAStopWithoutEtcdIsUrgent(t *testing.T) {
 			if out := p.migrateUntil("step  4/13", interrupt); !strings.Contains(out, "This is not urgent") {
 				t.Errorf("etcd is back, but the stop is urgent:\n%s", out)
 			}
+		})
+	}
+}
+
+// refused runs a command that has to be refused without any change, and returns the command that it prints as the way on.
+func (p *pipeline) refused(command string) (wayOn string) {
+	p.t.Helper()
+	before, _ := p.muster("journal " + clusterName)
+
+	var out strings.Builder
+	ctx := runner.WithBackends(p.t.Context(), p.backends)
+	code := cli.Run(ctx, console.Streams{In: strings.NewReader(""), Out: &out, Err: &out}, strings.Fields(command))
+	if after, _ := p.muster("journal " + clusterName); code != cli.ExitRefused || after != before {
+		p.t.Fatalf("muster %s has exited with %d; the journal is unchanged: %t\n%s", command, code, after == before, &out)
+	}
+
+	_, wayOn, _ = strings.Cut(strings.Join(strings.Fields(out.String()), " "), "To migrate again: muster ")
+	return wayOn
+}
+
+func TestAPipelinesRetryDoesNotUndoARollback(t *testing.T) {
+	const retry = "migrate " + clusterName + " --yes"
+	for _, tt := range []struct{ after, undo string }{
+		{"step  2/", "rollback"}, // which leaves the cluster exactly as it was
+		{"step  6/", "rollback"},
+		{"step  6/", "rollback --to 2"},
+		{"step  2/", "reconcile abort"},
+	} {
+		t.Run(tt.undo, func(t *testing.T) {
+			inPipeline(t, func(p *pipeline) {
+				p.migrateUntil(tt.after, interrupt)
+				p.muster(tt.undo + " --yes " + clusterName)
+
+				p.runUntil(p.refused(retry), tt.after, interrupt)
+				p.migrateUntil(tt.after, interrupt) // the same line continues the new run
+
+				var status struct{ Run string }
+				p.decode("status "+clusterName, &status)
+				p.muster(tt.undo + " --yes " + clusterName)
+				p.refused(retry + " --run " + status.Run)
+			})
 		})
 	}
 }

@@ -51,7 +51,8 @@ func (c *testCluster) rollBackAndMigrate(turnAt string, thereAndBack, toTheEnd i
 	c.wantReplaced(thereAndBack)
 	c.wantSettled(c.oldKops)
 
-	c.interrupt(c.migrate(), atWorkerDeletion)
+	newRun := regexp.MustCompile(`--run \w+`).FindString(c.muster(blocked, c.migrate()...))
+	c.interrupt(c.migrate(strings.Fields(newRun)...), atWorkerDeletion)
 	c.wantText(c.complete(c.migrate()), "uses DNS mode None", "Ready for kOps 1.37")
 	c.wantReplaced(thereAndBack + toTheEnd)
 	c.wantSettled(kops136)

@@ -56,7 +56,7 @@ func TestMigrationAndRollbackOfOldClusters(t *testing.T) {
 			}
 			s.wantNothingToDo(s.kopsBefore)
 
-			s.wantOutput(s.migrateUntil("drop-classic"), "delete the Classic Load Balancer")
+			s.wantOutput(s.migrateAgainUntil("drop-classic"), "delete the Classic Load Balancer")
 			s.do(0, "approve")
 			s.migrateCommand(0, "--yes")
 			s.wantNoClassicBalancer()

@@ -153,7 +153,7 @@ func (s *setup) migrateWithEdits(edits []edit) {
 	s.migrateUntil("roll-control-plane", flags...)
 	s.rollBack()
 	check("the rollback", "")
-	s.migrateUntil("", flags...)
+	s.migrateAgainUntil("", flags...)
 	check("the second migration", "ClassicLoadBalancer") // which its last step deletes
 	s.nothingGossips()
 	for n, e := range edits {

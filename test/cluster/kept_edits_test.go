@@ -69,7 +69,7 @@ func TestKeptEditsOfAddonsAreInPlaceThroughout(t *testing.T) {
 	write(t, filepath.Join(s.dir, "accept.yaml"), "accept:\n- {id: MU750, keep: true, reason: the network needs them, until: 2999-01-01}\n")
 
 	launchesBefore := launches()
-	lastScreen := s.migrateUntil("", "--accept=accept.yaml")
+	lastScreen := s.migrateAgainUntil("", "--accept=accept.yaml")
 	s.wantAddonEdits(edits, true)
 	if s.addonImages() == oldImages || launches() == launchesBefore {
 		t.Error("the second migration has upgraded no add-on, or launched no worker")

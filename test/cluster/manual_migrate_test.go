@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -159,8 +160,9 @@ func (r reader) crashInACustomCheck() {
 	r.s.Cleanup(prometheus.Close)
 	r.Write("check-shop.sh", "#!/bin/sh\necho yes >checked\n")
 
+	newRun := regexp.MustCompile(`--run \w+`).FindString(r.Run(0, "muster migrate atlas.k8s.local --dry-run", previousKops)) // after the rollback
 	run := r.Start("muster migrate atlas.k8s.local --gate-exec 'shop=./check-shop.sh' --gate-prometheus 'errors=http://prom:9090|sum(rate(errors[1m]))|< 0.5'",
-		manual.Replace("http://prom:9090", prometheus.URL), withoutQuestions, previousKops, shortWaits)
+		manual.Replace("http://prom:9090", prometheus.URL), manual.Append(newRun), withoutQuestions, previousKops, shortWaits)
 	run.Await("the spec has None", reached.Load)
 	run.Kill()
 	r.Want(r.Read("checked"), "yes")

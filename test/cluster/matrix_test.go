@@ -100,7 +100,8 @@ func (r row) rollBackAndMigrate() {
 	}
 
 	before = instances(r.observe().Cloud)
-	r.migrateUntil("")
+	refusal := r.wantExit(4, func() *command { return r.muster(nil, append([]string{"migrate", "--yes"}, r.migrateFlags()...)...) }, "")
+	r.migrateUntil("", r.newRunFlag(refusal.output()))
 	if !keepsBalancer {
 		r.spec.WantPlan(r.T, r.store, r.name)
 	}
@@ -131,9 +132,7 @@ func (r row) bootPaths() map[string][]string {
 // printedKopsCommands matches the commands with which the operator creates a load balancer.
 var printedKopsCommands = regexp.MustCompile(`\S*kops\S* edit cluster .*? --yes`)
 
-// migrateUntil runs muster migrate, and does what it asks for until it waits at a step; for "" until the end.
-func (r row) migrateUntil(step string) {
-	r.Helper()
+func (r row) migrateFlags() []string {
 	flags := []string{
 		"--kops-before", os.Getenv("KOPS_BEFORE"), "--to-kops", r.spec.LastKops,
 		"--interval", pollInterval.String(), "--min-ready", "1s", "--post-drain-delay", "0s", // fake nodes are ready at once
@@ -144,6 +143,13 @@ func (r row) migrateUntil(step string) {
 	if r.spec.Balancer == matrix.NoBalancer {
 		flags = append(flags, "--create-balancer")
 	}
+	return flags
+}
+
+// migrateUntil runs muster migrate, and does what it asks for until it waits at a step; for "" until the end.
+func (r row) migrateUntil(step string, more ...string) {
+	r.Helper()
+	flags := append(r.migrateFlags(), more...)
 	for range strings.Fields(r.spec.Steps) {
 		c := r.muster(nil, append([]string{"migrate", "--yes"}, flags...)...)
 		code, output := c.wait(), strings.Join(strings.Fields(c.output()), " ")

@@ -28,6 +28,23 @@ func (s *setup) rollBack() {
 	s.wantExit(0, func() *command { return s.muster(nil, "rollback", "--yes", "--kops-before", os.Getenv("KOPS_BEFORE")) }, "Rolled back")
 }
 
+// newRunFlag returns the flag with which muster migrate --yes starts after a rollback. refusal is what it has printed without that flag.
+func (s *setup) newRunFlag(refusal string) string {
+	s.Helper()
+	found := regexp.MustCompile(`To migrate again: .* --run (\w+) --yes`).FindStringSubmatch(strings.Join(strings.Fields(refusal), " "))
+	if found == nil {
+		s.Fatalf("no way to migrate again:\n%s", refusal)
+	}
+	return "--run=" + found[1]
+}
+
+// migrateAgainUntil is migrateUntil after a rollback.
+func (s *setup) migrateAgainUntil(step string, flags ...string) string {
+	s.Helper()
+	run := s.newRunFlag(s.migrateCommand(4, append(flags, "--yes")...))
+	return s.migrateUntil(step, append(flags, run)...)
+}
+
 // copyUbuntuImage returns a new AMI that is named as kOps's default image is.
 func (s *setup) copyUbuntuImage(date string) (ami string) {
 	return regexp.MustCompile(`ami-\w+`).FindString(s.call(
@@ -63,8 +80,9 @@ func TestMigrationRollbackAndMigrationWhileInputsMove(t *testing.T) {
 	s.rollBack()
 
 	before := instances(s.observe().Cloud)
+	run := s.newRunFlag(s.migrateCommand(4, "--yes"))
 	for _, date := range []string{"20261215", "20261222"} {
-		s.migrateCommand(3, "--yes")
+		s.migrateCommand(3, "--yes", run)
 		s.publishImage(date)
 		s.do(0, "approve")
 	}

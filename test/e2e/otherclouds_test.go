@@ -5,6 +5,7 @@ package e2e
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	kopscluster "github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/test/clouds/mock"
@@ -49,8 +50,10 @@ func rollBackAndMigrate(c *cluster) {
 	if c.otherCloud == kopscluster.OpenStack { // first in hybrid mode
 		workers *= 2
 	}
+	dryRun := c.output(muster, "migrate", "--dry-run", "--kops", kops136, "--kops-before", kops135)
+	newRun := regexp.MustCompile(`--run \w+`).FindString(dryRun) // --yes alone does not undo a rollback
 	c.wantUndisturbed(c.measure("migrate", func() {
-		for c.runToApproval("migrate") {
+		for c.runToApproval("migrate", strings.Fields(newRun)...) {
 			c.run(muster, "approve")
 		}
 	}), c.controlPlaneNodes, workers)
@@ -58,8 +61,8 @@ func rollBackAndMigrate(c *cluster) {
 }
 
 // runToApproval runs a command of muster, and reports whether the run waits for approval. Otherwise it is done.
-func (c *cluster) runToApproval(command string) (waits bool) {
-	code := c.exitCode(c.command(muster, append([]string{command, "--yes", "--kops", kops136, "--kops-before", kops135}, checkFlags()...)...), c.wantNoNodeLeft)
+func (c *cluster) runToApproval(command string, flags ...string) (waits bool) {
+	code := c.exitCode(c.command(muster, slices.Concat([]string{command, "--yes", "--kops", kops136, "--kops-before", kops135}, checkFlags(), flags)...), c.wantNoNodeLeft)
 	if code != 0 && code != exitYourTurn {
 		c.Fatalf("muster %s: exit code %d", command, code)
 	}

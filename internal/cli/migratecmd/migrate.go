@@ -33,6 +33,8 @@ type migration struct {
 	answers answers
 	// hasAnswered is set once the operator has answered questions about changes.
 	hasAnswered bool
+	// undone says how the last run was rolled back or aborted; empty if it was not.
+	undone string
 
 	cmd   *cobra.Command
 	s     console.Streams
@@ -49,7 +51,8 @@ func NewMigrate(s console.Streams) *cobra.Command {
 		Short: "Check, plan, ask, migrate. Run it again to continue",
 		Long: `migrate checks a cluster, shows the plan, asks, and migrates it to DNS mode None. Run it
 again, on any machine, to continue a run that has stopped. Without a terminal it asks
-nothing: it is a dry run, or with --yes it runs until a step needs approval.
+nothing: it is a dry run, or with --yes it runs until a step needs approval. After a
+rollback or an abort, --yes alone changes nothing, and prints the command that does.
 
 Exit codes: 0 done, or ready (dry run); 1 failed; 2 something is missing or invalid;
 3 waits for you; 4 blocked; 5 another process has the lock; 130 interrupted`,

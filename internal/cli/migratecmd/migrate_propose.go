@@ -34,7 +34,8 @@ type proposal struct {
 func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdict.Verdict, h runner.History, missing []wantedKops) error {
 	file := h.Plan
 	isAnother := m.onlyRun != "" && m.onlyRun != runstate.RunID(file)
-	onlyShows := !m.mayChange() || len(missing) > 0 || isAnother
+	mayBeRetry := m.yes && m.undone != "" && m.onlyRun == "" // a pipeline must not undo a rollback by repeating its command
+	onlyShows := !m.mayChange() || len(missing) > 0 || isAnother || mayBeRetry
 	r, err := m.open(runner.Request{History: h, Direction: journal.Forward, DryRun: onlyShows, Verdict: &v})
 	if err != nil {
 		return err
@@ -68,6 +69,8 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 		return console.Refusef("%s", why)
 	case isAnother:
 		return console.Refusef("this is not the plan of run %s, since the cluster, the flags or Muster have changed; nothing was changed. To start this one: %s", console.Cell(m.onlyRun), m.startCommand(file))
+	case mayBeRetry:
+		return console.Refusef("%s, so --yes alone starts no migration; nothing was changed. To migrate again: %s", m.undone, m.startCommand(file))
 	case onlyShows:
 		m.endDryRun(seen, file, d.Denied, d.Upgrade.Denied)
 		return nil

@@ -40,6 +40,10 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 		return at.unsafe
 	case !m.mayChange():
 		return m.showWithoutChange(ctx, view)
+	case m.yes && at.status.Pass.Direction == journal.Back: // a pipeline's retry may name the run too
+		m.omitsYes = false
+		return console.Refusef("run %s was rolled back to step %d, so --yes does not continue it; nothing was changed. To migrate again: %s",
+			at.record.ID, at.status.Pass.After, m.resumeAfterRollbackCommand())
 	}
 	if m.yes && view.stop.Cause == runstate.CauseWorkload { // the operator has read that stop, and has decided
 		view.printHeadline(m.s.Out)

@@ -122,7 +122,8 @@ func (m *migration) mentionRollback(last *runstate.Record) {
 	}
 	if at, err := last.Status(lock.State{}); err == nil && at.Over != runstate.EndedDone {
 		end := last.Entries[len(last.Entries)-1]
-		m.reporter(m.s).Warn(fmt.Sprintf("run %s %s by %s at %s UTC; this is a new migration", last.ID, reconcile.DescribeOver(at.Over), console.Cell(end.By), end.Time.UTC().Format(time.DateTime)))
+		m.undone = fmt.Sprintf("run %s %s", last.ID, reconcile.DescribeOver(at.Over))
+		m.reporter(m.s).Warn(fmt.Sprintf("%s by %s at %s UTC; this is a new migration", m.undone, console.Cell(end.By), end.Time.UTC().Format(time.DateTime)))
 	}
 }
 

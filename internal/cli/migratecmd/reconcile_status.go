@@ -289,7 +289,7 @@ func (v statusView) addSuggestedCommandRows(rows *runstate.Rows) {
 	case v.at.unsafe != nil:
 		rows.AddCommands("abort", t.Muster("reconcile abort").Add("--yes"))
 	case v.State == journal.StatePartlyRolledBack:
-		rows.AddCommands("resume", v.flags.resumeCommand(journal.Forward))
+		rows.AddCommands("resume", v.flags.resumeAfterRollbackCommand())
 	case v.State == journal.StateRunning, v.State == journal.StateRollingBack:
 		rows.AddCommands("pause", t.Muster("reconcile pause"))
 	case v.hasStaleLock():
