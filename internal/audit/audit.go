@@ -78,7 +78,7 @@ type Report struct {
 	Assumed []string `json:"assumed,omitempty"`
 	// Unknown lists what could not be observed, one line each.
 	Unknown []string `json:"unknown"`
-	// UpgradePath leads to the versions from which a migration can start; nil unless the cluster has finding [TooOld].
+	// UpgradePath leads through the migration to the first kOps without gossip; nil unless the cluster has finding [TooOld].
 	UpgradePath *upgrade.Path `json:"upgradePath,omitempty"`
 	// Expect lists what a migration will do that the operator should know beforehand.
 	Expect []Expectation `json:"expect,omitempty"`

@@ -31,11 +31,13 @@ func (in Input) checkImageReadiness(out *Readiness) {
 func (in Input) checkImagesUpTo(last kops.Release, r *Report) {
 	var doubts []cloud.Gap // which describeFailedReads merges by image
 	for _, g := range in.Spec.Groups {
+		c := imageCheck{in: in, report: r, last: last, group: g, os: in.osOfGroup(g)}
+		deprecated := c.addFindingIfAMIDeprecated() // which fails every update, whatever the role and the system
 		if g.Role == cluster.RoleBastion {
 			continue
 		}
-		c := imageCheck{in: in, report: r, last: last, group: g, os: in.osOfGroup(g)}
-		if c.addFindingIfAMIUnusable() || c.os.known && (c.addFindingIfOSUnsupported() || c.addFindingIfGlibcTooOld()) || c.addFindingIfAMIDeprecated() {
+
+		if c.addFindingIfAMIUnusable() || c.os.known && (c.addFindingIfOSUnsupported() || c.addFindingIfGlibcTooOld()) || deprecated {
 			continue
 		}
 		if what, why := c.unverifiedAspect(); why != "" {
@@ -89,13 +91,22 @@ func (c imageCheck) addFindingIfAMIUnusable() (added bool) {
 // addFindingIfAMIDeprecated reports an image name that kOps can no longer resolve, since it does not ask for
 // deprecated AMIs (kops#14027).
 func (c imageCheck) addFindingIfAMIDeprecated() (added bool) {
-	id, ami := c.templateAMI()
-	if !ami.Unlisted || !strings.Contains(c.group.Image, "/") || !namesAMI(c.group.Image, ami) {
+	if !c.isDeprecated() {
 		return false
 	}
+
+	id, _ := c.templateAMI()
 	next := "set the same AMI by its ID, which replaces no instance: " + c.in.editGroup(c.group.Name, "--set", "spec.image="+id).String()
+	if c.in.isTooOld() {
+		next = "follow the upgrade path of " + TooOld + ", which changes spec.image before its first stage"
+	}
 	c.addFinding(next, `spec.image %s is deprecated, so kops update fails with "could not find Image"`, humanize.Clip(c.group.Image, maxImageName))
 	return true
+}
+
+func (c imageCheck) isDeprecated() bool {
+	_, ami := c.templateAMI()
+	return ami.Unlisted && ami.Unusable == "" && strings.Contains(c.group.Image, "/") && namesAMI(c.group.Image, ami)
 }
 
 func (c imageCheck) addFindingIfOSUnsupported() (added bool) {
@@ -178,14 +189,11 @@ func (c imageCheck) unverifiedAspect() (what, why string) {
 
 // changeImageAdvice returns the commands that move the group to a supported image.
 func (c imageCheck) changeImageAdvice() string {
+	if c.in.isTooOld() {
+		return "follow the upgrade path of " + TooOld + ", which changes the image in one of its stages"
+	}
+
 	image := kops.SupportedImage(string(c.in.Spec.Cloud), c.isARM())
-	_, applied, known := majorMinor(c.in.Version)
-	if !known { // the upgrade path assumes the kOps that was released for the cluster's Kubernetes
-		applied, known = c.in.Spec.KubernetesMinor()
-	}
-	if known && kops.Release(applied).Has(kops.Gossip) && !kops.RecommendedOS().SupportedBy(kops.Release(applied)) {
-		return fmt.Sprintf("change spec.image during the upgrade to kOps 1.36; the upgrade path of %s shows at which stage", c.in.Shell().Muster("audit cluster"))
-	}
 	if c.group.Karpenter { // up to 1.35 kOps does not choose its AMI (v1.35.2:docs/operations/karpenter.md:66)
 		return fmt.Sprintf("set spec.amiSelectorTerms of the group's EC2NodeClass and spec.image of %s to an image of %s, and wait until Karpenter has replaced its nodes",
 			c.group.Name, kops.RecommendedOS())

@@ -102,6 +102,25 @@ func TestAnImageThatKopsCannotBootBlocks(t *testing.T) {
 	}
 }
 
+func TestADeprecatedNameIsReportedBesideTheSystemAndPinnedBeforeThePath(t *testing.T) {
+	in := imageSetup{image: "ubuntu/" + focalAMI, ami: &cloud.Image{Name: focalAMI, Unlisted: true}, kops: "1.27.1", kubernetes: "1.27.3"}.input(t)
+	var observed []string
+	for _, f := range imageReport(in).Findings {
+		observed = append(observed, f.Observed)
+	}
+	if text := strings.Join(observed, "\n"); !strings.Contains(text, "is deprecated") || !strings.Contains(text, "cannot boot") {
+		t.Errorf("got %q, want both findings", observed)
+	}
+
+	var commands []string
+	for _, first := range Run(in, nil).UpgradePath.Stages[0].First {
+		commands = append(commands, first.Commands...)
+	}
+	if !strings.Contains(strings.Join(commands, "\n"), "--set spec.image=ami-1") {
+		t.Errorf("got %q before the first stage, want the AMI's ID", commands)
+	}
+}
+
 func TestImagesAreCheckedForEveryRoleThatRunsNodeup(t *testing.T) {
 	in := imageSetup{}.input(t)
 	in.Spec.Groups = nil

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/humanize"
@@ -27,7 +28,7 @@ func checkOldVersions(in Input, r *Report) {
 		r.addExpectation(kubernetesTopic, "kOps %s needs Kubernetes 1.%d. The migration does not upgrade Kubernetes, so that takes one more replacement of every node", next, kops.OldestKubernetes(next))
 	}
 	goal := upgrade.MigrationMinimum()
-	if r.UpgradePath = in.upgradePathTo(goal); r.UpgradePath == nil {
+	if r.UpgradePath = upgrade.FindPathFromGossip(in.pathStart()); r.UpgradePath == nil {
 		return
 	}
 	if minor, _ := in.appliedSpec().KubernetesMinor(); minor < goal.Kubernetes {
@@ -42,7 +43,20 @@ func checkOldVersions(in Input, r *Report) {
 
 // upgradePathTo returns the upgrade path to at least the given versions; nil if the cluster has them.
 func (in Input) upgradePathTo(goal kops.Versions) *upgrade.Path {
-	return upgrade.FindPath(upgrade.Start{Cluster: in.appliedSpec(), Spec: in.Manifest.Spec, KopsVersion: in.Version, Shell: in.Shell(), Systems: in.osByGroup}, goal)
+	return upgrade.FindPath(in.pathStart(), goal)
+}
+
+// isTooOld reports whether the cluster has finding [TooOld].
+func (in Input) isTooOld() bool {
+	return in.usesGossip() && upgrade.IsNeeded(in.appliedSpec(), in.Version, upgrade.MigrationMinimum())
+}
+
+func (in Input) pathStart() upgrade.Start {
+	return upgrade.Start{
+		Cluster: in.appliedSpec(), Spec: in.Manifest.Spec, KopsVersion: in.Version, Shell: in.shellWithoutOverrides(), Images: in.imagesOfGroups,
+		Terraform:        cloud.SignOfTerraform(in.Spec, in.Cloud),
+		TerraformUnknown: kops.On(in.Spec.Cloud).TerraformResource != "" && (in.Spec.Cloud != cluster.AWS || in.Cloud == nil || len(in.Cloud.Groups) == 0),
+	}
 }
 
 // appliedSpec returns the spec with the Kubernetes version that the control plane has, if a newer one was never applied: a path
@@ -58,16 +72,34 @@ func (in Input) appliedSpec() *cluster.Cluster {
 	return &spec
 }
 
-// osByGroup returns the operating system of each instance group that runs nodeup, if it is known. A group without
-// spec.image follows kOps's default, and needs no change.
-func (in Input) osByGroup() map[string]kops.OS {
-	systems := map[string]kops.OS{}
+// imagesOfGroups returns what is known about each instance group's image. A group without spec.image follows kOps's default, and needs
+// no change.
+func (in Input) imagesOfGroups() (all []upgrade.Image) {
 	for _, g := range in.Spec.Groups {
-		if os := in.osOfGroup(g); os.known && g.Image != "" && g.Role != cluster.RoleBastion {
-			systems[g.Name] = os.OS
+		if g.Image == "" {
+			continue
 		}
+
+		c := imageCheck{in: in, group: g}
+		image := upgrade.Image{Group: g.Name, Name: g.Image, ARM: c.isARM(), Bastion: g.Role == cluster.RoleBastion}
+		if os := in.osOfGroup(g); os.known {
+			image.OS = os.OS
+		}
+
+		id, ami := c.templateAMI()
+		isNamed := !kops.IsDynamicImage(g.Image) && !isAMIID(g.Image)
+		switch {
+		case in.Inspection.Images[g.Image].Unusable != "", isNamed && ami.Unusable != "":
+			image.State = upgrade.Gone
+		case c.isDeprecated():
+			image.State, image.ID = upgrade.Deprecated, id
+		case namesAMI(g.Image, ami):
+			image.State = upgrade.Found
+		}
+		all = append(all, image)
 	}
-	return systems
+
+	return all
 }
 
 func (in Input) describeKopsAndKubernetesVersions() string {
@@ -80,8 +112,3 @@ func (in Input) describeKopsAndKubernetesVersions() string {
 	}
 	return strings.Join(known, " and ")
 }
-
-// PathInstructions says how to read the stages of an upgrade path.
-const PathInstructions = "The path follows from kOps's source and release notes, and has not been run on a cluster with nodes. Finish each stage before the next. " +
-	"Make the changes listed for a stage beforehand, with the previous stage's kOps, unless they say otherwise. Then run the commands. " +
-	"Save the stage's kOps from https://github.com/kubernetes/kops/releases as kops-VERSION in your PATH."

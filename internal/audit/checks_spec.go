@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -50,7 +49,7 @@ func (in Input) reportProblems(r *Report, problems []kops.SpecProblem, blocks St
 
 // fixOf tells the operator what to change in the spec to fix p, and with which commands.
 func (in Input) fixOf(p kops.SpecProblem) (advice string) {
-	if in.usesGossip() && in.upgradePathTo(upgrade.MigrationMinimum()) != nil { // the cluster's kOps may refuse the change
+	if in.isTooOld() { // the cluster's kOps may refuse the change
 		return "follow the upgrade path of " + TooOld + " first, and audit again"
 	}
 	commands := p.EditCommand(in.Shell())

@@ -141,7 +141,7 @@ func (in Input) applyOrRevertAdvice(want, applied string) string {
 	}
 	apply := shell.Chain(in.Manifest.Spec.ReconcileCommands(in.Shell())...)
 	switch {
-	case in.Manifest.Spec.UsesTerraform(): // which kops reconcile refuses
+	case in.specToApply().UsesTerraform(): // which kops reconcile refuses
 		return fmt.Sprintf("apply it first, with %s and Terraform, the control plane before the workers; or %s", in.describeLastKopsVersion(), revert)
 	case !kops.Release(last[1]).Has(kops.ReconcileCommand):
 		apply = shell.Chain(in.update(), in.rollingUpdate())

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/shell"
@@ -16,7 +17,12 @@ func (in Input) LastKopsVersion() string { return cmp.Or(in.templatesVersion(), 
 
 // Shell returns how the commands in a report reach the cluster. If the reader lacks the kOps that last updated the cluster, they
 // run kops-VERSION, which fails, and not kops: a newer release would refuse the cluster, or start the migration.
-func (in Input) Shell() (t shell.Target) {
+func (in Input) Shell() shell.Target {
+	return in.Manifest.Spec.WithOverrides(in.shellWithoutOverrides())
+}
+
+// shellWithoutOverrides lacks the lifecycle overrides that follow from the spec, which Terraform must not get.
+func (in Input) shellWithoutOverrides() (t shell.Target) {
 	if in.Reader != nil {
 		t = *in.Reader
 	}
@@ -24,7 +30,14 @@ func (in Input) Shell() (t shell.Target) {
 	if version := in.missingKopsVersion(); version != "" {
 		t.KopsBinary = shell.KopsOfVersion(version)
 	}
-	return in.Manifest.Spec.WithOverrides(t)
+	return t
+}
+
+// specToApply returns the spec, which knows whether Terraform applies it.
+func (in Input) specToApply() kops.Spec {
+	spec := in.Manifest.Spec
+	spec.AppliedByTerraform = !in.ViaKops && cloud.SignOfTerraform(in.Spec, in.Cloud) != ""
+	return spec
 }
 
 // editCluster returns the command that edits the cluster's spec. Without flags it opens an editor.
@@ -49,7 +62,7 @@ func (in Input) deleteGroup(name string) shell.Line {
 // update returns the commands that apply the spec with the cluster's kOps, replace no node, and do not start the migration.
 func (in Input) update() shell.Line {
 	release, _ := kops.ParseAnyRelease(in.LastKopsVersion())
-	commands := in.Manifest.Spec.UpdateCommands(in.Shell(), release)
+	commands := in.specToApply().UpdateCommands(in.shellWithoutOverrides(), release)
 	if in.isNoneUnapplied() && in.Run == nil && !in.workersHaveNone() {
 		commands = slices.Insert(commands, 0, in.editCluster("--set", "spec.topology.dns.type=Private"))
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/kops"
 )
 
@@ -84,7 +83,7 @@ func (in Input) describeAssumedKopsVersion() []string {
 	if from != "" || in.Version != "" {
 		return nil
 	}
-	if in.usesGossip() && in.upgradePathTo(upgrade.MigrationMinimum()) != nil {
+	if in.isTooOld() {
 		return nil // the upgrade path says which kOps it assumes
 	}
 	text := "kOps " + r.String() + " last updated the cluster"

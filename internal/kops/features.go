@@ -42,6 +42,10 @@ var (
 	PeerCompatibleFlags   = featureSince(28)         // muster-peer knows protokube's flags
 	ControlPlaneTag       = featureSince(26)         // resources are tagged k8s.io/role/control-plane, and not only k8s.io/role/master
 	EditSetFlag           = featureSince(27)         // kops edit has --set, without a feature flag (v1.26.6:cmd/kops/edit_cluster.go)
+	editFlags             = featureSince(22)         // kops edit has --set and --unset, at first behind the feature flag SpecOverrideFlag
+	editSetsMaps          = featureSince(29)         // its --set can add an entry to a map (v1.29.0:util/pkg/reflectutils/access.go:145)
+	setCommand            = Feature{20, 21}          // kops set can set any field of the cluster and of an instance group
+	SSMImages             = featureSince(26)         // spec.image may name an SSM parameter; 1.25 has that from 1.25.3 on
 	AmazonVPCOnUbuntu2204 = featureSince(29)         // the Amazon VPC CNI works there (v1.36.2:docs/releases/1.28-NOTES.md:37)
 	RefusesFlannel        = Feature{28, 31}          // with Kubernetes 1.28 and later (v1.31.0:pkg/apis/kops/validation/validation.go:1146)
 	// NoGossipJoinOnGCE: a gossip worker on GCE gets no address of kops-controller (commit 0be02417df). 1.34.3 and 1.35.1 have the fix

@@ -15,11 +15,20 @@ const (
 
 // Truncate shortens a name to 32 characters with a hash of all of it, as kOps does (pkg/truncate/truncate.go). The result
 // may have two dashes in a row, which AWS takes.
-func Truncate(name string) string {
+func Truncate(name string) string { return withHash(name, 32) }
+
+// limitLength shortens a name with a hash only if it is too long, as kOps does on GCE.
+func limitLength(name string, most int) string {
+	if len(name) <= most {
+		return name
+	}
+	return withHash(name, most)
+}
+
+func withHash(name string, most int) string {
 	h := fnv.New32a()
 	h.Write([]byte(name)) // never fails
 	hash := strings.ToLower(base32.HexEncoding.EncodeToString(h.Sum(nil)))[:6]
-	const most = 32
 	return name[:min(len(name), most-1-len(hash))] + "-" + hash
 }
 

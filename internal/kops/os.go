@@ -110,7 +110,10 @@ func (os OS) RunsContainerd(major, minor int) bool {
 
 // RunsKubelet reports whether the kubelet of Kubernetes 1.minor starts on an unchanged image of the system. From 1.35 on the
 // kubelet refuses cgroup v1 unless failCgroupV1 is false (KEP-5573), for which kOps up to 1.37 has no field.
-func (os OS) RunsKubelet(minor int) bool { return !os.lookUpKopsSupport().cgroupV1 || minor < 35 }
+func (os OS) RunsKubelet(minor int) bool { return !os.HasCgroupV1() || minor < 35 }
+
+// HasCgroupV1 reports whether an unchanged image of the system boots with cgroup v1.
+func (os OS) HasCgroupV1() bool { return os.lookUpKopsSupport().cgroupV1 }
 
 // DefaultOS returns the system of an instance group without spec.image, for Kubernetes 1.minor and kOps's stable or alpha channel.
 // The channels list images for AWS, GCE and Azure (v1.37.0:channels/stable), kOps has the same systems built in for DigitalOcean,

@@ -56,3 +56,16 @@ func RecommendedPatch(minor int) int { return kubernetesPatches[minor] }
 // Runs reports whether a release of kOps updates clusters of Kubernetes 1.minor. Every release refuses a minor version above
 // its own (v1.36.2:upup/pkg/fi/cloudup/apply_cluster.go:985).
 func Runs(r Release, minor int) bool { return OldestKubernetes(r) <= minor && minor <= int(r) }
+
+// testedUpgrades has the stages of an upgrade path that a test runs on an emulated AWS, with the patch of kOps that it can build.
+var testedUpgrades = map[Versions]string{
+	{26, 26}: "1.26.4", {27, 27}: "1.27.1", {28, 28}: "1.28.6", {29, 29}: "1.29.2", {32, 30}: "1.32.1", {35, 31}: "1.35.1",
+}
+
+// TestedUpgrade returns the version of kOps with which a test runs the stage to some versions; empty if none does.
+func TestedUpgrade(cloud string, to Versions) string {
+	if cloud != aws {
+		return ""
+	}
+	return testedUpgrades[to]
+}

@@ -13,6 +13,8 @@ type Spec struct {
 	Cluster Field
 	// Groups are the instance groups, in the order of the manifest.
 	Groups []InstanceGroup
+	// AppliedByTerraform is true if something other than the manifest shows that Terraform applies it.
+	AppliedByTerraform bool
 }
 
 // InstanceGroup is an InstanceGroup object.

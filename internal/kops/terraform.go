@@ -43,3 +43,43 @@ func ObjectType(scheme string) (resourceType string) {
 	found, _ := lists.Find(ObjectResources(), func(o ObjectResource) bool { return o.Scheme == scheme })
 	return cmp.Or(found.Type, "aws_s3_object")
 }
+
+// NeedsNewerProvider reports whether the Terraform of one release needs a newer provider than that of another. On AWS that is 3.59 from
+// kOps 1.22, 4.0 from 1.24 and 5.0 from 1.29 on (required_providers in tests/integration/update_cluster at each tag).
+func NeedsNewerProvider(from, to Release) bool {
+	for _, r := range []Release{22, 24, 29} {
+		if from < r && r <= to {
+			return true
+		}
+	}
+
+	return false
+}
+
+// ControlPlaneAddresses returns the Terraform addresses of the instance groups that run an API server; nil on clouds other than AWS
+// and GCE (v1.35.2:pkg/model/names.go, AutoscalingGroupName, and upup/pkg/fi/cloudup/gce/instancegroups.go, NameForInstanceGroupManager).
+func (c Cluster) ControlPlaneAddresses() (addresses []string) {
+	resource := On(c.Cloud).TerraformResource
+	for _, g := range c.Spec.Groups {
+		infix := ".masters."
+		if g.role() == "APIServer" {
+			infix = ".apiservers."
+		}
+
+		switch {
+		case !g.RunsAPIServer():
+		case c.Cloud == aws:
+			addresses = append(addresses, TerraformAddress(resource, g.Name+infix+c.Name))
+		case c.Cloud == gce:
+			for _, zone := range g.Spec.At("zones").Items() {
+				letter := zone.Text()[strings.LastIndex(zone.Text(), "-")+1:]
+				addresses = append(addresses, TerraformAddress(resource, limitLength(strings.ReplaceAll(letter+"-"+g.Name+"-"+c.Name, ".", "-"), 63)))
+			}
+		}
+	}
+
+	return addresses
+}
+
+// RunsAPIServer reports whether the group has the role of the control plane, or APIServer.
+func (g InstanceGroup) RunsAPIServer() bool { return g.isControlPlane() || g.role() == "APIServer" }

@@ -69,14 +69,13 @@ func (p SpecProblem) Same(q SpecProblem) bool { return p.ID == q.ID && p.Group =
 
 // EditCommand returns the command that changes the problem's object. Without flags in Edit it opens an editor.
 func (p SpecProblem) EditCommand(t shell.Target) shell.Line {
-	if p.Group != "" {
-		return t.Kops("edit instancegroup %s", p.Group).Add("%s", p.Edit)
-	}
-	return t.Kops("edit cluster").Add("%s", p.Edit)
+	return EditorCommand(t, p.Group).Add("%s", p.Edit)
 }
 
-// UsesTerraform reports whether the spec says that Terraform applies it.
-func (s Spec) UsesTerraform() bool { return s.Cluster.At("target", "terraform").IsSet() }
+// UsesTerraform reports whether Terraform is known to apply the spec.
+func (s Spec) UsesTerraform() bool {
+	return s.AppliedByTerraform || s.Cluster.At("target", "terraform").IsSet()
+}
 
 // UpdateCommands returns the commands with which a release applies the spec, and replaces no node.
 func (s Spec) UpdateCommands(t shell.Target, r Release) []shell.Line {

@@ -26,7 +26,7 @@ func removedFeatureGates() (changes []Change) {
 		}
 		minor, _ := strconv.Atoi(strings.TrimPrefix(version, "1."))
 		changes = append(changes, Change{
-			kubernetes: minor, once: true,
+			kubernetes: minor, once: true, fix: removeFound,
 			when: featureGatesWhere(func(name string, on bool) bool {
 				return slices.Contains(names, name) && (locked[name] && !on) == (verb == "locks")
 			}),
@@ -39,11 +39,11 @@ func removedFeatureGates() (changes []Change) {
 
 // featureGatesWhere finds the feature gates of every component that pass test.
 func featureGatesWhere(test func(name string, on bool) bool) condition {
-	return func(c Cluster) (found []string) {
-		add := func(component Field, suffix string) {
+	return func(c Cluster) (found []place) {
+		add := func(component Field, group string) {
 			for name, f := range component.At("featureGates").Entries() {
 				if on, _ := strconv.ParseBool(f.Text()); test(name, on) {
-					found = append(found, f.Path+suffix)
+					found = append(found, place{group, component.At("featureGates").Path, name})
 				}
 			}
 		}
@@ -51,29 +51,43 @@ func featureGatesWhere(test func(name string, on bool) bool) condition {
 			add(c.field(component), "")
 		}
 		for _, g := range c.Spec.Groups {
-			add(g.Spec.At("kubelet"), " of instance group "+g.Name)
+			add(g.Spec.At("kubelet"), g.Name)
 		}
 		return found
 	}
 }
 
-// removedFlags returns the changes after which a component does not start with a flag that kOps still passes on.
+// removedFlags returns the changes after which a component does not start with a setting that kOps still passes on.
 func removedFlags() (changes []Change) {
 	for _, flag := range []struct {
 		kubernetes int
+		what       string
 		when       condition
 	}{
-		{19, whenFieldSet("kubeAPIServer.auditDynamicConfiguration")},
-		{21, kubeletHas("enableCadvisorJsonEndpoints")},
-		{22, whenFieldSet("kubeControllerManager.horizontalPodAutoscalerUseRestClients")},
-		{23, kubeletHas("seccompProfileRoot")},
-		{24, anyOf(kubeletHas("imagePullProgressDeadline"), fieldsWhere(Field.IsSet, "kubeAPIServer.experimentalEncryptionProviderConfig", "kubeAPIServer.targetRamMb"))},
-		{27, whenFieldSet("kubeControllerManager.podEvictionTimeout")},
-		{31, fieldsWhere(Field.IsSet, "kubeControllerManager.horizontalPodAutoscalerDownscaleDelay", "kubeControllerManager.horizontalPodAutoscalerUpscaleDelay")},
+		{14, "plugin", admissionPlugins("Initializers")},
+		{15, "flag", kubeletHas("allowPrivileged")},
+		{19, "API version", runtimeConfigOf("auditregistration.k8s.io/v1alpha1")},
+		{19, "flag", whenFieldSet("kubeAPIServer.auditDynamicConfiguration")},
+		{20, "API version", runtimeConfigOf("settings.k8s.io/v1alpha1")},
+		{20, "plugin", admissionPlugins("PodPreset")},
+		{21, "API version", runtimeConfigOf("batch/v2alpha1")},
+		{21, "plugin", admissionPlugins("DenyEscalatingExec", "DenyExecOnPrivileged")},
+		{21, "flag", kubeletHas("enableCadvisorJsonEndpoints")},
+		{22, "flag", whenFieldSet("kubeControllerManager.horizontalPodAutoscalerUseRestClients")},
+		{23, "flag", kubeletHas("seccompProfileRoot")},
+		{24, "flag", anyOf(kubeletHas("imagePullProgressDeadline"), fieldsWhere(Field.IsSet, "kubeAPIServer.experimentalEncryptionProviderConfig", "kubeAPIServer.targetRamMb"))},
+		{24, "flag", fieldsWhere(Field.IsSet, "kubeAPIServer.address", "kubeAPIServer.insecureBindAddress")},
+		{27, "API version", runtimeConfigOf("resource.k8s.io/v1alpha1")},
+		{27, "flag", whenFieldSet("kubeControllerManager.podEvictionTimeout")},
+		{29, "API version", runtimeConfigOf("flowcontrol.apiserver.k8s.io/v1alpha1")},
+		{30, "plugin", admissionPlugins("SecurityContextDeny")},
+		{31, "API version", runtimeConfigOf("resource.k8s.io/v1alpha2")},
+		{31, "plugin", admissionPlugins("PersistentVolumeLabel")},
+		{31, "flag", fieldsWhere(Field.IsSet, "kubeControllerManager.horizontalPodAutoscalerDownscaleDelay", "kubeControllerManager.horizontalPodAutoscalerUpscaleDelay")},
 	} {
 		changes = append(changes, Change{
-			kubernetes: flag.kubernetes, once: true, when: flag.when,
-			text:   fmt.Sprintf("Remove FIELD: Kubernetes 1.%d removes the flag, and its component would not start.", flag.kubernetes),
+			kubernetes: flag.kubernetes, once: true, when: flag.when, fix: removeFound,
+			text:   fmt.Sprintf("Remove FIELD: Kubernetes 1.%d removes the %s, and its component would not start.", flag.kubernetes, flag.what),
 			source: fmt.Sprintf("https://github.com/kubernetes/kubernetes/blob/master/CHANGELOG/CHANGELOG-1.%d.md", flag.kubernetes),
 		})
 	}

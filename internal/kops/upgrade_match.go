@@ -33,21 +33,18 @@ func (m match) at(keys ...string) match { return match{Field: m.At(keys...), gro
 
 // withSet returns the matched spec field with a suggested fix: the kops edit flag that sets it to value.
 func (m match) withSet(value string) match {
-	return m.withKopsEditFlags("--set=" + editPath(m.Path) + "=" + value)
+	return m.withKopsEditFlags("--set=" + editPath(m.Path, OldestKnownRelease) + "=" + value)
 }
 
 // withUnset returns the matched spec field with a suggested fix: the kops edit flag that removes it.
-func (m match) withUnset() match { return m.withKopsEditFlags("--unset=" + editPath(m.Path)) }
+func (m match) withUnset() match {
+	return m.withKopsEditFlags("--unset=" + editPath(m.Path, OldestKnownRelease))
+}
 
 // withKopsEditFlags returns the matched spec field with more kops edit flags in its suggested fix.
 func (m match) withKopsEditFlags(flags ...string) match {
 	m.edit = slices.Concat(m.edit, flags)
 	return m
-}
-
-// editPath returns a path as kops edit takes it, which is by the names of kOps's internal API.
-func editPath(path string) string {
-	return strings.Replace(path, "spec.masterKubelet.", "spec.controlPlaneKubelet.", 1)
 }
 
 // when returns m if the condition holds.

@@ -83,16 +83,20 @@ func writeUpgradePath(b *strings.Builder, path *upgrade.Path) {
 }
 
 func writeStages(b *strings.Builder, path *upgrade.Path) {
-	fmt.Fprintf(b, "## Upgrade path\n\n%s\n\n| stage | kOps | Kubernetes | first |\n|---|---|---|---|\n", audit.PathInstructions)
-	for i, s := range path.Stages {
-		var first []string
-		for _, p := range s.First {
-			first = append(first, escapeTableCell(p.Text))
-		}
-		fmt.Fprintf(b, "| %d | %s | %s | %s |\n", i+1, s.KopsVersion, escapeTableCell(s.KubernetesVersion), cmp.Or(strings.Join(first, "<br>"), "nothing known"))
+	fmt.Fprintf(b, "## Upgrade path\n\n%s\n\n| stage | kOps | Kubernetes | tested |\n|---|---|---|---|\n", strings.Join(path.Instructions(), "\n\n"))
+	sections := path.Sections()
+	for _, s := range sections {
+		fmt.Fprintf(b, "| %s | %s | %s | %s |\n", s.Label, s.Kops, escapeTableCell(s.Kubernetes), s.Tested)
 	}
-	for heading, commands := range path.CommandPatterns {
-		fmt.Fprintf(b, "\n%s\n\n    %s\n", heading, strings.Join(commands, "\n    "))
+
+	for _, s := range sections {
+		fmt.Fprintf(b, "\n### %s\n", escapeTableCell(s.Heading))
+		for _, step := range s.Steps {
+			fmt.Fprintf(b, "\n%s\n", escapeTableCell(step.Text))
+			if len(step.Lines) > 0 {
+				fmt.Fprintf(b, "\n    %s\n", strings.Join(step.Lines, "\n    "))
+			}
+		}
 	}
 	b.WriteString("\n")
 }

@@ -3,16 +3,12 @@ package auditcmd
 import (
 	"fmt"
 	"io"
-	"strconv"
 
-	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
-	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// printUpgradePath prints the kOps and Kubernetes upgrade stages, their prerequisites, their shared commands, and
-// the alternatives.
+// printUpgradePath prints the kOps and Kubernetes upgrade stages, their prerequisites, their commands, and the alternatives.
 func printUpgradePath(w io.Writer, width int, path *upgrade.Path) {
 	if path == nil {
 		return
@@ -28,33 +24,28 @@ func printUpgradePath(w io.Writer, width int, path *upgrade.Path) {
 	}
 }
 
+// printStages indents commands by six spaces or more, and prose by less.
 func printStages(w io.Writer, width int, path *upgrade.Path) {
-	fmt.Fprintf(w, "\nUPGRADE PATH   %s\n", humanize.Count(len(path.Stages), "stage"))
-	console.FoldRowsTo(w, [][]string{{audit.PathInstructions}}, width)
-	fmt.Fprintln(w)
-	console.FoldRowsTo(w, upgradeStageRows(path.Stages), width)
-	for heading, commands := range path.CommandPatterns {
-		fmt.Fprintf(w, "\n  %s\n", heading)
-		for _, command := range commands {
-			fmt.Fprintf(w, "    %s\n", command) // not folded, so that it can be copied
-		}
+	fmt.Fprintf(w, "\nUPGRADE PATH   %s\n", path.Length())
+	for _, paragraph := range path.Instructions() {
+		console.FoldRowsTo(w, [][]string{{console.Cell(paragraph)}}, width)
+		fmt.Fprintln(w)
 	}
-}
 
-func upgradeStageRows(stages []upgrade.Stage) [][]string {
-	rows := [][]string{{"STAGE", "KOPS", "KUBERNETES", "", "FIRST"}}
-	for i, s := range stages {
-		number, kubernetes := strconv.Itoa(i+1), console.Cell(s.KubernetesVersion)
-		if len(s.First) == 0 {
-			rows = append(rows, []string{number, s.KopsVersion, kubernetes, "", "nothing known"})
-		}
-		for j, p := range s.First {
-			row := []string{"", "", "", "-", console.Cell(p.Text)}
-			if j == 0 {
-				copy(row, []string{number, s.KopsVersion, kubernetes})
+	sections := path.Sections()
+	rows := [][]string{{"STAGE", "KOPS", "KUBERNETES", "TESTED"}}
+	for _, s := range sections {
+		rows = append(rows, []string{s.Label, s.Kops, console.Cell(s.Kubernetes), s.Tested})
+	}
+	console.FoldRowsTo(w, rows, width)
+
+	for _, s := range sections {
+		fmt.Fprintf(w, "\n  %s\n", console.Cell(s.Heading))
+		for _, step := range s.Steps {
+			console.FoldRowsTo(w, [][]string{{"-", console.Cell(step.Text)}}, width)
+			for _, line := range step.Lines {
+				fmt.Fprintf(w, "       %s\n", line) // not folded, so that it can be copied
 			}
-			rows = append(rows, row)
 		}
 	}
-	return rows
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -71,7 +71,7 @@ func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error
 	if err != nil {
 		return err
 	}
-	switch sign := problem.SignOfTerraform(seen.Spec, seen.Cloud); {
+	switch sign := cloud.SignOfTerraform(seen.Spec, seen.Cloud); {
 	case ask.Via != "":
 	case cmp.Or(m.flags.TargetDir, m.flags.Terraform.Binary) != "":
 		m.answers.via = plan.Terraform

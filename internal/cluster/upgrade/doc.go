@@ -1,3 +1,3 @@
-// Package upgrade finds the releases of kOps through which an old cluster has to go, and what to do before each one.
-// The facts are in package kops.
+// Package upgrade finds the releases of kOps through which an old cluster has to go, what to do before each one, and the commands
+// for all of it. The facts are in package kops.
 package upgrade

@@ -5,9 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -19,8 +17,11 @@ type Start struct {
 	KopsVersion string
 	// Shell is how the commands name the cluster. They name the binary themselves.
 	Shell shell.Target
-	// Systems returns the operating system of each instance group for which it is known. It is called only if there is a path.
-	Systems func() map[string]kops.OS
+	// Images returns what is known about the instance groups' images. It is called only if there is a path.
+	Images func() []Image
+	// Terraform is why Terraform seems to manage the cluster; empty if nothing says so. TerraformUnknown is true if nothing could.
+	Terraform        string
+	TerraformUnknown bool
 }
 
 // MigrationMinimum returns the oldest versions from which a migration can start.
@@ -35,6 +36,11 @@ type Path struct {
 	// Stages is empty if no path is known. WhyNone then says why.
 	Stages  []Stage `json:"stages"`
 	WhyNone string  `json:"whyNone,omitempty"`
+	// Terraform is why the commands are those for Terraform; empty if they are not.
+	Terraform string `json:"terraform,omitempty"`
+	// Migration follows the stages of a gossip cluster. AfterMigration takes it to the first kOps without gossip, unless the migration does.
+	Migration      *Migration `json:"migration,omitempty"`
+	AfterMigration *Stage     `json:"afterMigration,omitempty"`
 	// Alternatives are other ways to leave gossip, if the path is long or there is none.
 	Alternatives []string `json:"alternatives,omitempty"`
 }
@@ -45,12 +51,14 @@ type Stage struct {
 	KubernetesVersion string `json:"kubernetesVersion"`
 	// First is what has to be done or known before the commands are run.
 	First []Prerequisite `json:"first,omitempty"`
-	// Commands are to be run with this stage's kOps.
+	// Commands are to be run in one shell, with this stage's kOps, after the commands of First.
 	Commands []string `json:"commands"`
 	// Notes say what to fill into them.
 	Notes []string `json:"notes,omitempty"`
 	// ControlPlaneFirst is true if the commands replace the control plane before they update the workers' launch templates.
 	ControlPlaneFirst bool `json:"controlPlaneFirst"`
+	// TestedWith is the version of kOps with which a test runs such a stage, on an emulated AWS without nodes; empty if none does.
+	TestedWith string `json:"testedWith,omitempty"`
 
 	script shell.Script // the commands, with kops named after its version
 }
@@ -71,48 +79,68 @@ func (p *Path) Summary() string {
 	return fmt.Sprintf("upgrade in %d stages, first to %s", len(p.Stages), p.Stages[0])
 }
 
+// IsNeeded reports whether a cluster, which a version of kOps last updated, is known to be older than the given versions.
+func IsNeeded(c *cluster.Cluster, kopsVersion string, goal kops.Versions) bool {
+	minor, ok := c.KubernetesMinor()
+	release, err := kops.ParseAnyRelease(kopsVersion)
+	return ok && minor < goal.Kubernetes || err == nil && release < goal.Kops
+}
+
 // FindPath returns the shortest path to at least the given versions. It is nil unless the cluster is known to be older.
 //
 // Kubernetes goes one minor version a stage (v1.36.2:docs/operations/updates_and_upgrades.md:87), and kOps is upgraded along
 // the way, so a stage for kOps alone is needed only if Kubernetes is new enough already.
 func FindPath(start Start, goal kops.Versions) *Path {
-	minor, ok := start.Cluster.KubernetesMinor()
-	release, err := kops.ParseAnyRelease(start.KopsVersion)
-	if (!ok || minor >= goal.Kubernetes) && (err != nil || release >= goal.Kops) {
-		return nil
+	path, _ := findPath(start, goal, kops.MigrationRelease)
+	return path
+}
+
+// findPath also returns the traveler at the path's end; nil if there are no stages. next is the release for which the last stage prepares.
+func findPath(start Start, goal kops.Versions, next kops.Release) (_ *Path, t *traveler) {
+	if !IsNeeded(start.Cluster, start.KopsVersion, goal) {
+		return nil, nil
 	}
+
+	minor, ok := start.Cluster.KubernetesMinor()
+	release, _ := kops.ParseAnyRelease(start.KopsVersion)
 	oldest := kops.OldestKubernetes(kops.OldestReleaseWithUpgradePath)
 	path := &Path{Stages: []Stage{}, WhyNone: fmt.Sprintf("an upgrade path is known only from a spec.kubernetesVersion of 1.%d or later", oldest)}
 	if !ok {
-		return path
+		return path, nil
 	}
 	if minor >= oldest {
 		from, assumed := startingVersions(release, minor)
-		path.Assumed = assumed
-		path.Stages, path.WhyNone = start.stages(from, goal)
+		start.Spec.AppliedByTerraform = start.Terraform != ""
+		t = newTraveler(start, from)
+		path.Assumed, path.Terraform = assumed, start.Terraform
+		path.Stages, path.WhyNone = t.stages(goal, next)
+	}
+	if len(path.Stages) > 0 && start.Terraform == "" && start.TerraformUnknown {
+		path.Assumed = append(path.Assumed, "kOps itself applies the changes of the upgrade path. Whether Terraform manages the cluster shows only in "+
+			"the Auto Scaling groups on AWS, and none was read. If it does, add target: {terraform: {}} to the spec, and audit again")
 	}
 	if n := len(path.Stages); start.gossips() && (n == 0 || n >= longPath) {
 		path.Alternatives = start.alternatives()
 	}
-	return path
+	return path, t
 }
 
 // longPath is the number of stages from which a path has alternatives.
 const longPath = 3
 
-func (s Start) stages(from, goal kops.Versions) (all []Stage, whyNone string) {
-	pending := newChecklist(s)
-	for last := false; !last; {
-		to := s.nextVersions(from, goal)
-		if s.losesWorkersWith(to.Kops) {
+func (t *traveler) stages(goal kops.Versions, next kops.Release) (all []Stage, whyNone string) {
+	for {
+		to := t.nextVersions(t.at, goal)
+		if t.losesWorkersWith(to.Kops) {
 			return []Stage{}, fmt.Sprintf("no upgrade path keeps gossip: Kubernetes 1.%d needs a kOps from %s to %s here, and with those no gossip worker joins on GCE",
 				to.Kubernetes, kops.NoGossipJoinOnGCE.First(), kops.NoGossipJoinOnGCE.Last())
 		}
-		last = to.Kubernetes >= goal.Kubernetes
-		all = append(all, s.buildStage(from, to, pending.takeDue(from, to, last)))
-		from = to
+
+		if to.Kubernetes >= goal.Kubernetes {
+			return append(all, t.upgrade(to, max(to.Kops, next))), ""
+		}
+		all = append(all, t.upgrade(to, to.Kops))
 	}
-	return all, ""
 }
 
 func (s Start) gossips() bool { return s.Cluster.DNSMode(kops.LastGossipOnlyRelease) == cluster.Gossip }
@@ -138,7 +166,7 @@ func startingVersions(release kops.Release, minor int) (_ kops.Versions, assumed
 		return matching, []string{fmt.Sprintf("kOps %s last updated the cluster. If it was a newer kOps, do not downgrade; pass --kops-version to get the upgrade path from there", matching.Kops)}
 	case minor+1 < kops.OldestKubernetes(min(release, kops.NewestKnownRelease)):
 		return matching, []string{fmt.Sprintf("the nodes run Kubernetes 1.%d, as in the spec. "+
-			"kOps %s does not run that, so the path starts from kOps %s, and its first update needs --allow-kops-downgrade", minor, release, matching.Kops)}
+			"kOps %s does not run that, so the path starts from kOps %s, and its first update has --allow-kops-downgrade", minor, release, matching.Kops)}
 	case minor > int(release):
 		assumed = append(assumed, fmt.Sprintf("the nodes run Kubernetes 1.%d, as in the spec, although kOps %s refuses that. "+
 			"If kubectl version shows an older one, put that into the spec and audit again", minor, release))
@@ -173,18 +201,24 @@ func (s Start) nextVersions(from, goal kops.Versions) kops.Versions {
 	return kops.Versions{Kops: release, Kubernetes: minor}
 }
 
-// buildStage returns one stage of an upgrade path, with its kOps commands. first is what to do before the stage.
-func (s Start) buildStage(from, to kops.Versions, first []Prerequisite) Stage {
+// upgrade returns the stage to some versions, and moves the traveler past it. The stage also prepares for the release upTo.
+func (t *traveler) upgrade(to kops.Versions, upTo kops.Release) Stage {
 	stage := Stage{
-		KopsVersion: s.kopsPatch(to.Kops), KubernetesVersion: humanize.Short(s.Cluster.KubernetesVersion), First: first,
+		KopsVersion: t.kopsPatch(to.Kops), KubernetesVersion: t.kubernetesVersion,
 		// A kubelet of 1.31 crashes if its API server is older (v1.36.2:docs/tutorial/upgrading-kubernetes.md:7).
 		ControlPlaneFirst: to.Kubernetes >= 31,
 	}
-	if to.Kubernetes != from.Kubernetes {
+	if to.Kubernetes != t.at.Kubernetes {
 		stage.KubernetesVersion = fmt.Sprintf("1.%d.%d", to.Kubernetes, kops.RecommendedPatch(to.Kubernetes))
+		stage.TestedWith = kops.TestedUpgrade(string(t.Cluster.Cloud), to)
 	}
-	stage.script = s.script(s.Shell.WithKops(shell.KopsOfVersion(stage.KopsVersion)), stage, from, to)
-	stage.Commands, stage.Notes = lists.Map(s.script(s.Shell.WithKops(""), stage, from, to).Commands, shell.Line.String), stage.script.Notes
+	t.Spec = t.Spec.With(kops.SetField("", kops.KubernetesVersionPath, fmt.Sprintf("1.%d.0", to.Kubernetes)))
+
+	first, additions := t.prepare(to, upTo)
+	stage.First, stage.script = first, t.stageScript(t.shellOf(to.Kops), stage, to, additions)
+	stage.Commands, stage.Notes = commandsOf(t.stageScript(t.Shell.WithKops(""), stage, to, additions)), stage.script.Notes
+
+	t.at, t.kubernetesVersion, t.hasStarted, t.downgrades = to, stage.KubernetesVersion, true, false
 	return stage
 }
 

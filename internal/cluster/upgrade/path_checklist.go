@@ -2,10 +2,9 @@ package upgrade
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -15,122 +14,150 @@ type Prerequisite struct {
 	Text string `json:"text"`
 	// Source is TAG:PATH:LINE in kOps's repository, or a URL.
 	Source string `json:"source"`
+	// Commands make the change, and call kOps as kops-VERSION. Advice has none.
+	Commands []string `json:"commands,omitempty"`
+	// Notes say what to change if a command opens an editor.
+	Notes []string `json:"notes,omitempty"`
+
+	script shell.Script
 }
 
-// checklist has the changes that a path has not reached yet, so that each is listed once, at the last possible stage.
-type checklist struct {
-	start   Start
-	changes []kops.Change
-	systems map[string]kops.OS // by instance group, after the stages so far
+func newPrerequisite(text, source string, script shell.Script) Prerequisite {
+	return Prerequisite{Text: text, Source: source, Commands: commandsOf(script), Notes: script.Notes, script: script}
 }
 
-// newChecklist returns the changes in kOps to prepare for, which takeDue hands out to the stages of an upgrade path.
-func newChecklist(start Start) *checklist {
-	return &checklist{start: start, changes: kops.History(), systems: start.Systems()}
+// Lines returns the commands as they are pasted.
+func (p Prerequisite) Lines() []string { return p.script.Lines() }
+
+// A traveler follows a path. It has the cluster as it is after the stages so far, and the changes that it has not reached yet, so that
+// each is listed once, at the last possible stage.
+type traveler struct {
+	Start
+	at                kops.Versions
+	kubernetesVersion string // with its patch
+	changes           []kops.Change
+	images            []Image
+	// keepsHealthCheck is true while no update may change the API's Classic Load Balancer.
+	keepsHealthCheck bool
+	// downgrades is true until the first update, if a newer kOps has updated the cluster.
+	downgrades bool
+	// hasStarted is true after the first stage, and hasMigrated after the migration.
+	hasStarted, hasMigrated bool
+	reported                []kops.SpecProblem
 }
 
-// takeDue returns what to do before an upgrade stage, and removes it from the checklist. last marks the final stage.
-func (c *checklist) takeDue(from, to kops.Versions, last bool) []Prerequisite {
-	due := c.replaceImages(from.Kops, to, last)
-	minor, _ := c.start.Cluster.KubernetesMinor()
-	cluster := kops.Cluster{Name: c.start.Cluster.Name, Shell: c.start.Shell.WithKops(shell.KopsOfVersion(c.start.kopsPatch(to.Kops))), Cloud: string(c.start.Cluster.Cloud), Kubernetes: minor, Spec: c.start.Spec}
-	c.changes = slices.DeleteFunc(c.changes, func(change kops.Change) bool {
-		if !change.IsDue(from, to) {
-			return false
-		}
-		if text, source := change.Advice(cluster); text != "" {
-			due = append(due, Prerequisite{Text: text, Source: source})
-		}
-		return true
-	})
-	return slices.Concat(due, c.recentDifferences(from.Kops, to.Kops), c.skippedCilium(from.Kops, to.Kops), c.skippedOnGCE(from.Kops, to.Kops))
+func newTraveler(start Start, at kops.Versions) *traveler {
+	t := &traveler{Start: start, at: at, kubernetesVersion: humanize.Short(start.Cluster.KubernetesVersion), changes: kops.History(), images: start.Images()}
+	t.keepsHealthCheck = t.cluster().FailsClassicHealthCheck()
+
+	last, err := kops.ParseAnyRelease(start.KopsVersion)
+	t.downgrades = err == nil && last > at.Kops
+
+	return t
 }
 
-// recentDifferences returns the spec's problems that [kops.CheckSpec] says block an upgrade from one kOps release to the other.
-func (c *checklist) recentDifferences(from, to kops.Release) (due []Prerequisite) {
-	for _, p := range kops.CheckSpec(c.start.Spec, to) {
-		if p.Impact.Blocks() && p.Since > from {
-			due = append(due, Prerequisite{Text: fmt.Sprintf("%s; %s.", p, p.Fix), Source: p.Source})
+func (t *traveler) cluster() kops.Cluster {
+	minor, _ := t.Cluster.KubernetesMinor()
+	return kops.Cluster{Name: t.Cluster.Name, Cloud: string(t.Cluster.Cloud), Kubernetes: minor, Spec: t.Spec}
+}
+
+// editor returns the release that edits the spec before a stage. It is the cluster's own, since kops edit validates the whole spec.
+func (t *traveler) editor() kops.Release {
+	return max(t.at.Kops, kops.Release(t.at.Kubernetes), kops.OldestReleaseWithUpgradePath)
+}
+
+// shellOf returns the target whose commands run a release by its version.
+func (t *traveler) shellOf(r kops.Release) shell.Target {
+	return t.Shell.WithKops(shell.KopsOfVersion(t.kopsPatch(r)))
+}
+
+// prepare returns what to do before the stage to some versions, and what its commands have to add. The stage also makes the changes
+// that the release upTo needs, which saves that one a replacement of the nodes.
+func (t *traveler) prepare(to kops.Versions, upTo kops.Release) (due []Prerequisite, additions []kops.AfterUpdate) {
+	due = t.prepareImages(to, upTo) // first, since kops edit cluster looks up every image
+	for _, advice := range kops.RaiseEtcd(t.cluster(), to) {
+		due = append(due, t.follow(advice, to.Kops))
+	}
+
+	// The stage's kOps edits last, when it accepts the rest of the spec.
+	var withNewKops []kops.Advice
+	var adviceOnly []Prerequisite
+	for _, change := range t.takeDue(to) {
+		advice, applies := change.Advice(t.cluster())
+		additions = append(additions, advice.AfterUpdate)
+		switch {
+		case !applies:
+		case advice.WithNewKops:
+			withNewKops = append(withNewKops, advice)
+		case len(advice.Edits)+len(advice.InEditor) == 0:
+			adviceOnly = append(adviceOnly, t.follow(advice, to.Kops))
+		default:
+			due = append(due, t.follow(advice, to.Kops))
 		}
 	}
+
+	due = append(due, t.recentDifferences(upTo)...)
+	for _, advice := range withNewKops {
+		due = append(due, t.follow(advice, to.Kops))
+	}
+
+	return slices.Concat(adviceOnly, t.skippedCilium(to.Kops), t.skippedOnGCE(to.Kops), t.machinesOfTerraform(), due), additions
+}
+
+// takeDue removes the changes that the stage to some versions reaches, and returns them.
+func (t *traveler) takeDue(to kops.Versions) (due []kops.Change) {
+	var later []kops.Change
+	for _, change := range t.changes {
+		if change.IsDue(t.at, to) {
+			due = append(due, change)
+		} else {
+			later = append(later, change)
+		}
+	}
+
+	t.changes = later
 	return due
 }
 
-// replaceImages returns the images to replace while still on kOps from, because the stage's kOps cannot boot them. The
-// last stage also replaces the systems that the migration's kOps cannot boot, which saves one more rolling update.
-func (c *checklist) replaceImages(from kops.Release, stage kops.Versions, last bool) (due []Prerequisite) {
-	to := stage.Kops
-	if last {
-		to = max(to, kops.MigrationRelease)
+// follow returns some advice with its commands, and makes its edits in the traveler's spec. next is the stage's kOps.
+func (t *traveler) follow(advice kops.Advice, next kops.Release) Prerequisite {
+	release := t.editor()
+	if advice.WithNewKops {
+		release = next
 	}
-	boots := func(os kops.OS) bool {
-		_, until, known := os.Releases()
-		return known && until >= to
+
+	script := t.Spec.EditScript(t.shellOf(release), release, advice.Edits...)
+	for _, group := range advice.InEditor {
+		script.Commands = append(script.Commands, kops.EditorCommand(t.shellOf(release), group))
 	}
-	var dropped []kops.OS
-	groups := map[kops.OS][]string{}
-	for _, name := range slices.Sorted(maps.Keys(c.systems)) {
-		os := c.systems[name]
-		if boots(os) && (os.RunsContainerd(2, 1) || !c.installsContainerd21(stage)) {
+	t.Spec = t.Spec.With(advice.Edits...)
+
+	return newPrerequisite(advice.Text, advice.Source, script.Then(t.replaceScript(release, advice.Replace)))
+}
+
+// recentDifferences returns the spec's problems that [kops.CheckSpec] says block an upgrade to a release.
+func (t *traveler) recentDifferences(to kops.Release) (due []Prerequisite) {
+	for _, p := range kops.CheckSpec(t.Spec, to) {
+		if !p.Impact.Blocks() || p.Since <= t.at.Kops || slices.ContainsFunc(t.reported, p.Same) {
 			continue
 		}
-		if groups[os] == nil {
-			dropped = append(dropped, os)
+		t.reported = append(t.reported, p)
+
+		script := shell.Script{Commands: []shell.Line{p.EditCommand(t.shellOf(t.editor()))}}
+		if p.Roll && t.hasMigrated { // before the migration, the stage replaces the nodes in time
+			script = script.Then(t.replaceScript(t.editor(), kops.AllNodes))
 		}
-		groups[os] = append(groups[os], name)
+		due = append(due, newPrerequisite(fmt.Sprintf("%s. %s.", p, humanize.Capitalize(p.Fix)), p.Source, script))
 	}
-	for _, os := range dropped {
-		successor := c.successor(os, max(from, kops.OldestReleaseWithUpgradePath))
-		for _, name := range groups[os] {
-			c.systems[name] = successor
-		}
-		why, source := fmt.Sprintf("kOps %s cannot boot %s", to, os), "v1.36.2:util/pkg/distributions/identify.go"
-		if boots(os) {
-			why = fmt.Sprintf("kOps %s installs containerd 2.1 or later, which needs a newer glibc than %s has", stage.Kops, os)
-			source = "v1.34.0:pkg/model/components/containerd.go"
-		}
-		due = append(due, Prerequisite{
-			Text:   fmt.Sprintf("Change spec.image of %s to %s: %s.", describeGroups(groups[os], len(c.start.Cluster.Groups)), successor, why),
-			Source: source,
-		})
-	}
+
 	return due
-}
-
-// installsContainerd21 reports whether nodes get containerd 2.1 or later by default, and the spec leaves it at that.
-func (c *checklist) installsContainerd21(v kops.Versions) bool {
-	containerd := c.start.Spec.Cluster.At("containerd")
-	chosen := containerd.At("version").IsSet() || containerd.At("packages").IsSet() || containerd.At("skipInstall").IsTrue()
-	return !chosen && v.DefaultsToContainerd21()
-}
-
-// successor returns the newest system that a release can boot in place of another: of the same distribution if there is one
-// that the migration's kOps supports too, else Ubuntu, which is kOps's default.
-func (c *checklist) successor(old kops.OS, r kops.Release) kops.OS {
-	for _, os := range kops.SuccessorSystems() {
-		breaksCNI := os == kops.OS{Distribution: kops.Ubuntu, Version: "22.04"} && !r.Has(kops.AmazonVPCOnUbuntu2204) && c.start.Spec.Cluster.At("networking", "amazonvpc").IsSet()
-		if os.SupportedBy(r) && !breaksCNI && (os.Distribution == old.Distribution || os.Distribution == kops.Ubuntu) {
-			return os
-		}
-	}
-	return kops.OS{Distribution: kops.Ubuntu, Version: "20.04"}
-}
-
-func describeGroups(names []string, groupsInCluster int) string {
-	switch len(names) {
-	case 1:
-		return "instance group " + names[0]
-	case groupsInCluster:
-		return "every instance group"
-	}
-	return "instance groups " + strings.Join(names, ", ")
 }
 
 // skippedCilium warns of a stage in which kOps skips a minor version of Cilium. No path avoids that: no release of kOps has
 // Cilium 1.14 or 1.17.
-func (c *checklist) skippedCilium(from, to kops.Release) []Prerequisite {
-	was, will := kops.DefaultCilium(from), kops.DefaultCilium(to)
-	if !c.start.Spec.Cluster.At("networking", "cilium").IsSet() || was == 0 || will <= was+1 {
+func (t *traveler) skippedCilium(to kops.Release) []Prerequisite {
+	was, will := kops.DefaultCilium(t.at.Kops), kops.DefaultCilium(to)
+	if !t.Spec.Cluster.At("networking", "cilium").IsSet() || was == 0 || will <= was+1 {
 		return nil
 	}
 	return []Prerequisite{{
@@ -140,9 +167,9 @@ func (c *checklist) skippedCilium(from, to kops.Release) []Prerequisite {
 }
 
 // skippedOnGCE explains the stage that goes past the releases with which no gossip worker joins.
-func (c *checklist) skippedOnGCE(from, to kops.Release) []Prerequisite {
+func (t *traveler) skippedOnGCE(to kops.Release) []Prerequisite {
 	broken := kops.NoGossipJoinOnGCE
-	if !c.start.losesWorkersWith(broken.First()) || broken.EndedBefore(from) || !broken.EndedBefore(to) {
+	if !t.losesWorkersWith(broken.First()) || broken.EndedBefore(t.at.Kops) || !broken.EndedBefore(to) {
 		return nil
 	}
 	return []Prerequisite{{

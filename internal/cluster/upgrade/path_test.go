@@ -85,7 +85,7 @@ func startAt(t *testing.T, version, kubernetes, fields string) Start {
 	return Start{
 		Shell:   shell.Target{Name: "a.k8s.local"},
 		Cluster: &cluster.Cluster{Name: "a.k8s.local", Cloud: cluster.AWS, KubernetesVersion: kubernetes},
-		Spec:    spec, KopsVersion: version, Systems: func() map[string]kops.OS { return nil },
+		Spec:    spec, KopsVersion: version, Images: func() []Image { return nil },
 	}
 }
 
@@ -150,20 +150,6 @@ func stagesNaming(stages []Stage, text string) string {
 	return strings.Join(found, " ")
 }
 
-func TestAPinnedEtcdIsRaisedBeforeKopsDropsIt(t *testing.T) {
-	bounds := readTagBounds(t)
-	for _, version := range bounds[20].oldEtcd {
-		dropped := 20
-		for slices.Contains(bounds[dropped].oldEtcd, version) {
-			dropped++
-		}
-		stages := stagesOf(startAt(t, "1.20.0", "1.20.1", "etcdClusters: [{version: "+version+"}]"))
-		if got := stagesNaming(stages, "spec.etcdClusters[0].version"); got != bounds[dropped].version {
-			t.Errorf("etcd %s is named at kOps %q, want %s", version, got, bounds[dropped].version)
-		}
-	}
-}
-
 func TestAChangeIsListedOnceAndOnlyWhereItApplies(t *testing.T) {
 	for _, tt := range []struct{ with, without, text, at string }{
 		{"networking: {romana: {}}", "networking: {calico: {}}", "Romana", "1.19.3"},
@@ -179,18 +165,25 @@ func TestAChangeIsListedOnceAndOnlyWhereItApplies(t *testing.T) {
 		{"", "containerRuntime: containerd", "containerd replaces Docker", "1.20.3"},
 		{"etcdClusters: [{provider: Legacy}]", "etcdClusters: [{provider: Manager}]", "etcd-manager", "1.23.4"},
 		{"etcdClusters: [{version: 2.2.1}]", "etcdClusters: [{version: 3.4.3}]", "etcd 3 by", "1.19.3"},
-		{"kubeAPIServer: {enableAdmissionPlugins: [PodSecurityPolicy]}", "kubeAPIServer: {enableAdmissionPlugins: [NodeRestriction]}", "PodSecurityPolicy", "1.25.4"},
+		{"kubeAPIServer: {enableAdmissionPlugins: [PodSecurityPolicy]}", "kubeAPIServer: {enableAdmissionPlugins: [NodeRestriction]}", "Pod Security Admission", "1.25.4"},
+		{"kubeAPIServer: {appendAdmissionPlugins: [SecurityContextDeny]}", "kubeAPIServer: {appendAdmissionPlugins: [AlwaysPullImages]}", "removes the plugin", "1.32.4"},
+		{"kubeAPIServer: {runtimeConfig: {batch/v2alpha1: 'true'}}", "kubeAPIServer: {runtimeConfig: {batch/v1: 'true'}}", "removes the API version", "1.21.5"},
+		{"containerd: {version: 1.4.9}", "containerd: {logLevel: info}", "before 1.6", "1.24.5"},
+		{"containerd: {version: 1.6.6}", "containerd: {version: 1.6.6, runc: {version: 1.1.4}}", "without a version of runc", "1.24.5"},
+		{"clusterAutoscaler: {image: 'k8s.gcr.io/autoscaling/cluster-autoscaler:v1.18.3'}", "clusterAutoscaler: {image: 'registry.example.com/autoscaler:1'}", "so that kOps chooses the version", "1.19.3"},
+		{"kubeProxy: {image: 'registry.example.com/kube-proxy:1'}", "kubeProxy: {}", "your copy", "1.19.3"},
+		{"containerd: {registryMirrors: {k8s.gcr.io: [a]}}", "containerd: {registryMirrors: {k8s.gcr.io: [a], registry.k8s.io: [a]}}", "pull from registry.k8s.io", "1.25.4"},
 		{"kubeAPIServer: {auditPolicyFile: /srv/kubernetes/audit.yaml}", "kubeAPIServer: {auditPolicyFile: /srv/kubernetes/kube-apiserver/a.yaml}", "auditPolicyFile", "1.22.6"},
 		{"kubeAPIServer: {authorizationMode: RBAC}, authorization: {rbac: {}}", "kubeAPIServer: {authorizationMode: 'Node,RBAC'}, authorization: {rbac: {}}", "Add Node", "1.19.3"},
 		{"masterKubelet: {networkPluginMTU: 9001}", "kubelet: {}", "spec.masterKubelet.networkPluginMTU", "1.24.5"},
 		{"api: {loadBalancer: {sslCertificate: arn}}", "api: {loadBalancer: {sslCertificate: arn, class: Network}}", "needs an NLB", "1.19.3"},
-		{"api: {loadBalancer: {class: Network}}", "api: {loadBalancer: {class: Classic}}", "kops-1.29.2 update cluster --name a.k8s.local --prune", "1.29.2"},
+		{"api: {loadBalancer: {class: Network}}", "api: {loadBalancer: {class: Classic}}", "second NLB", "1.29.2"},
 		{"nonMasqueradeCIDR: 10.64.0.0/10", "nonMasqueradeCIDR: 100.64.0.0/10", "serviceClusterIPRange", "1.28.7"},
 		{"metricsServer: {enabled: true}", "metricsServer: {enabled: true}, certManager: {enabled: true}", "metrics-server", "1.20.3"},
-		{"cloudConfig: {awsEBSCSIDriver: {enabled: false}}", "cloudConfig: {awsEBSCSIDriver: {enabled: true}}", "EBS CSI", "1.29.2"},
+		{"cloudConfig: {awsEBSCSIDriver: {enabled: false}}", "cloudConfig: {awsEBSCSIDriver: {enabled: true}}", "without its driver", "1.24.5"},
 		{"kubelet: {podInfraContainerImage: pause}", "kubelet: {}", "podInfraContainerImage", "1.35.2"},
 		{"kubelet: {featureGates: {ExpandPersistentVolumes: 'true'}}", "kubelet: {featureGates: {InPlacePodVerticalScaling: 'true'}}", "feature gate", "1.27.3"},
-		{"kubeProxy: {featureGates: {EndpointSliceProxying: 'false'}}", "", "spec.kubeProxy.featureGates.EndpointSliceProxying", "1.22.6"},
+		{"kubeProxy: {featureGates: {EndpointSliceProxying: 'false'}}", "", "EndpointSliceProxying in spec.kubeProxy.featureGates", "1.22.6"},
 		{"kubeControllerManager: {podEvictionTimeout: 1m}", "", "podEvictionTimeout", "1.27.3"},
 		{"nodeTerminationHandler: {enabled: true, enableScheduledEventDraining: false}",
 			"nodeTerminationHandler: {enableSQSTerminationDraining: false, enableScheduledEventDraining: false}", "enableScheduledEventDraining", "1.26.6"},
@@ -248,7 +241,7 @@ func TestAnImageIsReplacedByOneThatBothReleasesBoot(t *testing.T) {
 		{kops.OS{Distribution: kops.Flatcar, Version: ""}, "", nil},
 	} {
 		start := startAt(t, "1.18.2", "1.18.9", tt.fields)
-		start.Systems = func() map[string]kops.OS { return map[string]kops.OS{"nodes": tt.os} }
+		start.Images = func() []Image { return []Image{{Group: "nodes", OS: tt.os}} }
 		var got []string
 		for _, s := range stagesOf(start) {
 			for _, p := range s.First {

@@ -39,7 +39,7 @@ func newBuilder(c *cluster.Cluster, r kops.Release, o *cloud.Observation, a plan
 	p.VPCPodNetwork = c.VPCPodNetwork
 	p.Karpenter = slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return g.Karpenter })
 	p.ClientsUseNodes = c.Cloud == cluster.OpenStack && !c.GetsBalancer()
-	p.chooseTool(a.Via, SignOfTerraform(c, o))
+	p.chooseTool(a.Via, cloud.SignOfTerraform(c, o))
 	if c.API.LoadBalancer == nil && p.From != cluster.None && p.Via != plan.Lab && p.Endpoints == plan.Balancer {
 		p.BalancerType = c.NewBalancerType()
 	}
