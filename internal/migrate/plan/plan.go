@@ -141,6 +141,7 @@ func (p *Problem) buildPlan(ctx context.Context, steps []Step) (Plan, error) {
 		pl.Steps = append(pl.Steps, p.describeStep(i, t, w))
 	}
 	p.countCanaries(pl.Steps)
+	pl.Cost.Minutes += p.addCNIRollout(pl.Steps)
 	pl.Rollbacks = p.findRollbacks(ctx, steps, w)
 	pl.Rollbacks = pl.possibleRollbacks()
 	pl.Steps = pl.StepsToRun()

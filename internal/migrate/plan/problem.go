@@ -97,6 +97,8 @@ type Problem struct {
 	MaxAwayBySpec bool `json:"maxAwayBySpec,omitempty"`
 	// TrafficWaits is how often a replacement is expected to wait until a load balancer of an application uses a new target.
 	TrafficWaits int `json:"trafficWaits,omitempty"`
+	// CNIRestarts is in how many batches the CNI is expected to restart its pods after the update; 0 if they keep running.
+	CNIRestarts int `json:"cniRestarts,omitempty"`
 
 	// OwnRoles means that the operator manages the workers' IAM roles: neither kOps nor a plan changes them.
 	OwnRoles bool `json:"ownRoles,omitempty"`

@@ -141,5 +141,6 @@ func (p *Problem) describeRollbackSteps(ctx context.Context, steps []Step, begin
 		all = append(all, d)
 	}
 	p.countCanaries(all)
+	p.addCNIRollout(all)
 	return all
 }

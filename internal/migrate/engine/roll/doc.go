@@ -34,6 +34,8 @@
 //   - On an unreachable node it waits for evicted pods only until their grace period ends.
 //   - It checks dns-controller only while workers gossip. On a migrated control-plane node dns-controller cannot work.
 //
+// Unlike kOps, a roll waits for as long as the [Rollout] of a critical DaemonSet advances.
+//
 // # Invariants
 //
 //   - An instance is terminated only with evidence that it runs no pods, and that no workload needs it; see evidence.go.

@@ -19,7 +19,7 @@ type history struct {
 
 	running    int       // actions in progress
 	observed   bool      // there has been a complete snapshot
-	progressed time.Time // when a replacement last advanced
+	progressed time.Time // when a replacement or a rollout last advanced
 	failed     time.Time // when the cluster as a whole last failed validation, or could not be observed
 }
 
@@ -81,6 +81,11 @@ func (h *history) observe(s Snapshot, o Options) {
 	for _, a := range s.Absences {
 		if !a.Until.IsZero() { // it has a deadline of its own, while a wait for a node has the roll's
 			h.progressed = s.Time
+		}
+	}
+	for _, r := range s.Rollouts {
+		if r.Advanced.After(h.progressed) {
+			h.progressed = r.Advanced
 		}
 	}
 	for _, g := range s.Groups {

@@ -67,7 +67,7 @@ func decideNext(v *view) decision {
 	case stalled:
 		return v.timedOut(pending)
 	}
-	return decision{waiting: v.describeFailures(pending)}
+	return decision{waiting: v.describeWait(pending)}
 }
 
 func (v *view) timedOut(failures []Failure) decision {

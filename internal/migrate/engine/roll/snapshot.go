@@ -26,6 +26,8 @@ type Snapshot struct {
 	Causes []Failure
 	// Absences are the workloads whose pods are moving.
 	Absences []Absence
+	// Rollouts are the critical DaemonSets that are replacing their pods.
+	Rollouts []Rollout
 }
 
 // withoutSuccessor leaves out the instance that a [Handover] has launched, for as long as the old one is there. It is no node, and
@@ -94,6 +96,8 @@ type Node struct {
 	Name string
 	// Problem says why the node fails validation, such as "is not Ready"; empty if it passes.
 	Problem string
+	// Restarting is true if a [Rollout] that advances is restarting one of its pods, and the cluster reports no trouble with that pod.
+	Restarting bool
 	// Cordoned is true whoever cordoned it, and Draining if a roll has also begun to drain it.
 	Cordoned, Draining bool
 	// Tainted nodes have kOps's taint for nodes that are scheduled for replacement.
@@ -119,7 +123,7 @@ func (i Instance) failure() (Failure, bool) {
 	case i.Node == nil:
 		return Failure{"instance " + i.ID, "has not registered as a Node"}, true
 	case i.Node.Problem != "":
-		return Failure{"node " + i.Node.Name, i.Node.Problem}, true
+		return Failure{nodeSubject + i.Node.Name, i.Node.Problem}, true
 	}
 	return Failure{}, false
 }

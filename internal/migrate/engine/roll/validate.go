@@ -49,9 +49,9 @@ func (v *view) whyUnavailable(i *instanceView) Failure {
 	case fails:
 		return f
 	case i.status == leaving:
-		return Failure{"node " + i.Node.Name, "is being replaced"}
+		return Failure{nodeSubject + i.Node.Name, "is being replaced"}
 	}
-	return Failure{"node " + i.Node.Name, v.describeNotMinReady()}
+	return Failure{nodeSubject + i.Node.Name, v.describeNotMinReady()}
 }
 
 // describeNotMinReady describes a node or a cluster that passes validation, but not yet for [Options.MinReady].
@@ -178,8 +178,11 @@ func (v *view) minReadyEnds(latest time.Time) time.Time {
 	return latest
 }
 
-// groupSubject begins the subject of an instance group's failure.
-const groupSubject = "instance group "
+// These begin the subject of an instance group's failure, and that of a node's.
+const (
+	groupSubject = "instance group "
+	nodeSubject  = "node "
+)
 
 // depth orders failures from the cause to its effects: pods need nodes, nodes need instances, and all need etcd.
 func (f Failure) depth() int {
@@ -188,7 +191,7 @@ func (f Failure) depth() int {
 		return 0
 	case strings.HasPrefix(f.Subject, groupSubject):
 		return 1
-	case strings.HasPrefix(f.Subject, "instance "), strings.HasPrefix(f.Subject, "node "):
+	case strings.HasPrefix(f.Subject, "instance "), strings.HasPrefix(f.Subject, nodeSubject):
 		return 2
 	}
 	return 3
@@ -201,7 +204,7 @@ func (v *view) describeFailures(failures []Failure) string {
 	}
 	failures = slices.Clone(failures)
 	slices.SortStableFunc(failures, func(a, b Failure) int { return cmp.Compare(a.depth(), b.depth()) })
-	failures = slices.Concat(v.Causes, failures)
+	failures = slices.Concat(v.Causes, v.stalledRollouts(), failures)
 
 	lines := make([]string, len(failures))
 	for n, f := range failures {

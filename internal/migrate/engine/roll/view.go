@@ -171,6 +171,8 @@ func (v *view) isBroken(g *groupView, i *instanceView) bool {
 		return g.ControlPlane || !v.mayBeBooting(i)
 	case g.ControlPlane && v.Journal.IsUnproven(i.ID):
 		return true
+	case i.Node.Restarting:
+		return v.Time.Sub(i.failingSince) >= v.JoinTimeout/2
 	}
 	return v.Time.Sub(i.failingSince) >= min(brokenAfter, v.JoinTimeout/2)
 }

@@ -67,7 +67,7 @@ func actions(ctx context.Context, k keeper, id, what string) ([]reconcile.Action
 		k.logf = logf
 		return k.env.MarkDoneOnSuccess(done, k.run(ctx))
 	}
-	return []reconcile.Action{{ID: id, What: what, Timeout: Timeout, Do: do}}, nil
+	return []reconcile.Action{{ID: id, What: what, Timeout: Timeout + rollout.DaemonSetTimeout(k.env.Problem), Do: do}}, nil
 }
 
 // MakeAgain returns when kOps has applied the add-ons of the kept edits, their objects have the edits, and no pod runs without them. A

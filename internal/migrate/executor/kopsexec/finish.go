@@ -84,7 +84,7 @@ func (e *Executor) planUpdates() bool {
 func (e *Executor) finalUpdateAction(w step.Snapshot, s plan.Planned, k *kopsbin.Kops) reconcile.Action {
 	u := kopsupdate.Update{Env: e.env, Kops: k, Rollback: s.Reverts}
 	return reconcile.Action{
-		ID: finalUpdate, What: "apply what kops update cluster still lists", Timeout: step.UpdateTimeout + rollout.Timeout,
+		ID: finalUpdate, What: "apply what kops update cluster still lists", Timeout: step.UpdateTimeout + rollout.Timeout + rollout.DaemonSetTimeout(e.env.Problem),
 		Commands: shell.Script{Notes: []string{"Only if its preview lists changes."}, Commands: []shell.Line{k.Command(u.Args())}}.Lines(),
 		Do: func(ctx context.Context, logf func(string)) (err error) {
 			if e.endsRollbacks(s) {
@@ -102,7 +102,8 @@ func (e *Executor) finalUpdateAction(w step.Snapshot, s plan.Planned, k *kopsbin
 func (e *Executor) finalApplyAction(s plan.Planned) reconcile.Action {
 	again := plan.Planned{ID: terraform.ControlPlaneStep(s.Reverts)}
 	return reconcile.Action{
-		ID: finalUpdate, What: "remove the pinned version of etcd", Commands: e.terraform.Commands(again), Timeout: terraformexec.Timeout,
+		ID: finalUpdate, What: "remove the pinned version of etcd", Commands: e.terraform.Commands(again),
+		Timeout: terraformexec.Timeout + rollout.DaemonSetTimeout(e.env.Problem),
 		Do: func(ctx context.Context, logf func(string)) error {
 			if err := e.env.Etcd().Unpin(ctx, logf); err != nil {
 				return err

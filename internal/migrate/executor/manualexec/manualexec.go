@@ -27,6 +27,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/keptedits"
 	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
+	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/executor/webhookcheck"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -193,7 +194,7 @@ func (e *Executor) baseAction(s plan.Planned) reconcile.Action {
 
 // actionTimeout is a backstop: a task has a deadline of its own, with a better message.
 func (e *Executor) actionTimeout() time.Duration {
-	return e.cfg.Within + reconcile.DefaultActionTimeout + time.Minute
+	return e.cfg.Within + reconcile.DefaultActionTimeout + rollout.DaemonSetTimeout(e.cfg.Problem) + time.Minute
 }
 
 const confirmedCheck = "the operator has confirmed the step"

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/recovery"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/workload"
+	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
@@ -39,6 +40,9 @@ type rollCluster struct {
 	workers *guardedWorkers
 	// causes has the cluster's reasons for failures that last.
 	causes causeCache
+	// rollouts follows the critical DaemonSets, and rollingIn has the namespaces in which one was advancing at the last observation.
+	rollouts  rollout.Tracker
+	rollingIn []string
 }
 
 // Observe returns a snapshot of the instance groups, their instances and their Nodes for a rolling replacement.

@@ -31,6 +31,9 @@ type inventory struct {
 	owned map[string]bool
 	// podProblems holds the first failure of a critical pod that belongs to a node, by node.
 	podProblems map[string]string
+	// downPods are the DaemonSets' pods that are down, and restarting holds the nodes on which a rollout is the reason.
+	downPods   []downPod
+	restarting map[string]bool
 	// readyStaticPods holds the names of the ready pods in kube-system that are named after their node, as static pods are.
 	readyStaticPods map[string]bool
 	// etcdProblems holds, by instance ID, a member of etcd that does not answer.
@@ -58,6 +61,9 @@ func (c *rollCluster) buildRollSnapshot(ctx context.Context, w step.Snapshot) (s
 	if s.Failures, err = c.validatePods(ctx, inv, index); err != nil {
 		return s, nil, err
 	}
+	if c.watch != nil {
+		s.Rollouts = c.observeRollouts(ctx, inv)
+	}
 	c.observeTraffic(inv)
 	c.probeEtcdMembers(ctx, inv)
 	if err := c.addGroups(&s, inv); err != nil {
@@ -81,7 +87,7 @@ func (c *rollCluster) buildRollSnapshot(ctx context.Context, w step.Snapshot) (s
 func (c *rollCluster) matchNodes(w step.Snapshot, index step.NodeIndex) (*inventory, error) {
 	inv := &inventory{
 		Snapshot: w, nodes: map[string]*corev1.Node{}, owned: map[string]bool{},
-		podProblems: map[string]string{}, readyStaticPods: map[string]bool{}, etcdProblems: map[string]string{},
+		podProblems: map[string]string{}, restarting: map[string]bool{}, readyStaticPods: map[string]bool{}, etcdProblems: map[string]string{},
 	}
 	for _, g := range w.Cloud.Groups {
 		for _, i := range g.Instances {
@@ -123,6 +129,7 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index st
 			inv.readyStaticPods[p.Name] = true
 		}
 		f, fails := podFailure(p)
+		inv.noteDownPod(p, fails)
 		switch {
 		case !fails || c.isIgnoredPod(p):
 		case !health.BelongsToNode(p):
@@ -203,7 +210,7 @@ func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Poli
 		}
 		if n := inv.nodes[i.ID]; n != nil {
 			instance.Node = &roll.Node{
-				Name: n.Name, Problem: cmp.Or(health.NodeProblem(n), inv.podProblems[n.Name]),
+				Name: n.Name, Problem: cmp.Or(health.NodeProblem(n), inv.podProblems[n.Name]), Restarting: inv.restarting[n.Name],
 				Cordoned: n.Spec.Unschedulable, Draining: drain.IsDraining(n), Tainted: drain.IsScheduled(n), Closed: drain.IsClosed(n),
 			}
 		}

@@ -1,5 +1,5 @@
 // Package rollout waits until the control plane has applied the add-ons in the state store, and finishes the rollouts of their
-// Deployments that cannot finish by themselves.
+// Deployments that cannot finish by themselves. It also follows the rollouts of critical DaemonSets, such as the CNI's.
 //
 // Nodes must not be replaced before that. An add-on with needsRollingUpdate, such as Cilium, marks every Node that exists when it is
 // applied for another replacement (v1.36.2:channels/pkg/channels/addon.go, AddNeedsUpdateLabel). And a critical pod that stays Pending
@@ -45,12 +45,26 @@ type Addons struct {
 	Optional bool
 }
 
-// Await returns when the add-ons are applied and rolled out. It gives up on those that new nodes do not depend on, and logs that.
+// Await returns when the add-ons are applied and rolled out. It gives up on those that new nodes do not depend on, and logs that. Its
+// time counts from the last progress of a critical DaemonSet, and a rollout that has stalled is left to the cluster's validation.
 func (a Addons) Await(ctx context.Context, logf func(string)) error {
+	var daemonSets Tracker
 	logged := ""
-	for began := time.Now(); ; {
+
+	for since := time.Now(); ; {
 		pending, required, err := a.advance(ctx, logf)
-		switch waited := time.Since(began); {
+		if err == nil {
+			for _, d := range a.rollingDaemonSets(ctx, &daemonSets) {
+				if d.IsAdvancing() || pending == "" {
+					pending = d.String() + " " + d.Progress()
+				}
+				if d.Advanced.After(since) {
+					since = d.Advanced
+				}
+			}
+		}
+
+		switch waited := time.Since(since); {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case pending == "":
@@ -71,6 +85,15 @@ func (a Addons) Await(ctx context.Context, logf func(string)) error {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// rollingDaemonSets returns the rollouts in kube-system. If they cannot be read, it leaves them to the cluster's validation.
+func (a Addons) rollingDaemonSets(ctx context.Context, t *Tracker) []DaemonSet {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	sets, _ := t.Observe(ctx, a.Kube, metav1.NamespaceSystem)
+	return sets
 }
 
 // HasApplied reports whether the control plane has recorded today's manifest of an add-on, after which it does not apply that again. It

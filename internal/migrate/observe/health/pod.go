@@ -128,9 +128,10 @@ func IsDNSController(p *corev1.Pod) bool {
 }
 
 // IsCritical reports whether the cluster's validation covers a pod.
-func IsCritical(p *corev1.Pod) bool {
-	return p.Spec.PriorityClassName == clusterCritical || p.Spec.PriorityClassName == nodeCritical
-}
+func IsCritical(p *corev1.Pod) bool { return IsCriticalClass(p.Spec.PriorityClassName) }
+
+// IsCriticalClass reports whether the cluster's validation covers the pods of a priority class.
+func IsCriticalClass(name string) bool { return name == clusterCritical || name == nodeCritical }
 
 // AsksToStay reports whether a pod has one of the annotations with which it asks autoscalers not to evict it.
 func AsksToStay(p *corev1.Pod) bool {

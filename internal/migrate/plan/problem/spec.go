@@ -101,6 +101,7 @@ func FromSpec(c *cluster.Cluster, r kops.Release, a plan.Options) plan.Problem {
 	p.observeHosts(c, nil, a)
 	p.addStepBlockers(c, nil)
 	p.SetLimit(c, a.MaxAway)
+	p.CNIRestarts = kops.CNIRestartBatches(c.Networking, r, p.Release(), p.NodeCount())
 	return *p.Problem
 }
 

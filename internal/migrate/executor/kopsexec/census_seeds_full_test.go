@@ -1,0 +1,5 @@
+//go:build full
+
+package kopsexec_test
+
+const calicoWorkers = 100
