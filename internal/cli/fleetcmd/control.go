@@ -129,7 +129,7 @@ func (o *approveOptions) apply(ctx context.Context, s console.Streams, f fleet.F
 		return len(steps), nil
 	}
 	steps, err := f.Approve(ctx, c, len(o.waves) > 0, newOperatorRequest(o.why), func(st store.Store, file plan.File, step plan.Planned) error {
-		agreed, err := question.DespiteMissingBackup(ctx, question.UnlessRedirected(s), st, file, step)
+		agreed, err := question.DespiteMissingBackup(ctx, s, st, file, step)
 		if !agreed && err == nil {
 			err = console.Findings{Err: fmt.Errorf("no step of %s was approved", console.Cell(c.Name))}
 		}

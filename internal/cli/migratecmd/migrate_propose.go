@@ -76,9 +76,6 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 		return nil
 	}
 	r.start = m.startCommand(file)
-	if agreed, err := m.askDespiteUnreadAddons(ctx, r); !agreed {
-		return err
-	}
 	if m.yes {
 		return m.proceed(ctx, r, r.Consent())
 	}
@@ -97,9 +94,6 @@ func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) 
 	rows := screenRows - 2 // the question has an empty line above it
 	if usesTerraformOutsideAWS(file.Problem) {
 		rows -= 2 // for another question
-	}
-	if unreadAddons(&p.verdict) != "" {
-		rows -= 2
 	}
 	screen := newPrompt(describePlan(file, width)+describeSideEffects(p.verdict, width), append(m.cautionsOfThisCall(p), m.cautionsOf(p.verdict, file, p.seen.Nodes)...), width, rows)
 	if p.listsSteps {

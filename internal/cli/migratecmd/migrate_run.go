@@ -160,9 +160,6 @@ func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
 			return cmp.Or(err, m.postponed())
 		}
 	}
-	if agreed, err := m.warnOfUnreadAddons(ctx, r); !agreed {
-		return cmp.Or(err, m.postponed())
-	}
 	consent := r.Consent()
 	if asks {
 		consent.Pause = h.Status.Control.Paused

@@ -30,8 +30,12 @@ command to type. Nothing has failed.
 
 ` + console.ExitCodes,
 	}
+
+	approve := NewApprove(s)
+	approve.Aliases = []string{"release"}
+
 	cmd.AddCommand(newReconcileCluster(s), newReconcileLab(s), NewStatus(s), NewPause(s), newReconcileResume(s),
-		NewApprove(s), newReconcileRelease(s), newReconcileLimit(s),
+		approve, newReconcileLimit(s),
 		newReconcileAbort(s), NewRollback(s), newReconcileUnlock(s), newReconcileSpecChanges(s), newReconcileSavedEdits(s))
 	return cmd
 }

@@ -55,25 +55,6 @@ muster status lists the approvals of steps that have not started.
 	return cmd
 }
 
-// newReconcileRelease returns muster reconcile release, the earlier form of approve, kept for existing scripts.
-func newReconcileRelease(s console.Streams) *cobra.Command {
-	cmd := newControlCommand(s, "release NAME", "The earlier form of approve, for existing scripts",
-		func(ctx context.Context, at runState, w runstate.Request) (string, error) {
-			next, ok := at.status.NextUnapproved()
-			_, repeated := at.status.LastApproved()
-			if ok && !repeated && !next.Irreversible && at.isRunning() {
-				return at.approve(ctx, s, next, w)
-			}
-			return at.approveCurrent(ctx, s, w)
-		})
-	cmd.Long = `release approves the step at which a run waits, as muster reconcile approve does.
-
-While a run is in progress and not paused, it also gives the run's first approval
-ahead of time, unless that step is irreversible. Any other approval ahead of
-time needs muster reconcile approve --step.`
-	return cmd
-}
-
 // isRunning reports whether a process is executing the run. If none is, an operator who types release may mean
 // "resume".
 func (at runState) isRunning() bool {
@@ -120,7 +101,7 @@ func (at runState) approve(ctx context.Context, s console.Streams, step plan.Pla
 		console.Warnf(s.Err, "%s", loss)
 	}
 
-	if agreed, err := question.DespiteMissingBackup(ctx, question.UnlessRedirected(s), at.store, at.record.Plan, step); !agreed {
+	if agreed, err := question.DespiteMissingBackup(ctx, s, at.store, at.record.Plan, step); !agreed {
 		return "", cmp.Or[error](err, console.Findings{Err: fmt.Errorf("step %d was not approved", step.Number)})
 	}
 	when := " ahead of time"

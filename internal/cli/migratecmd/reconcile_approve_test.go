@@ -127,14 +127,13 @@ func TestOnlyTheIntendedStepIsApproved(t *testing.T) {
 		{"a named step, ahead of time", "start,approve --step scrub,approve --step 5", "5 scrub", false},
 		{"an ID that two steps share", "start,approve --step narrow", "", true},
 		{"release where the run waits", atStep4 + "release,start,finish,release", "2 narrow,4 narrow,5 scrub", false},
-		{"release ahead of time, twice", "start,release,release", "2 narrow", false},
-		{"release again during the step", atStep2 + "release,start,release", "2 narrow", false},
-		{"release again after the step", atStep2 + "release,start,finish,start,release", "2 narrow", false},
-		{"release again before the irreversible step", atStep4 + "release,start,release", "2 narrow,4 narrow", false},
-		{"release after a failure", "start,stopped,release", "", true},
-		{"release after an interrupt", "start,interrupted,release", "", true},
-		{"release during a pause", "start,pause,release", "", true},
-		{"release after the process died", "start,die,release", "", true},
+		{"release ahead of time", "start,release", "", true},
+		{"approve again after the step", atStep2 + "approve,start,finish,start,approve", "2 narrow", false},
+		{"approve again before the irreversible step", atStep4 + "approve,start,approve", "2 narrow,4 narrow", false},
+		{"approve after a failure", "start,stopped,approve", "", true},
+		{"approve after an interrupt", "start,interrupted,approve", "", true},
+		{"approve during a pause", "start,pause,approve", "", true},
+		{"approve after the process died", "start,die,approve", "", true},
 		{"withdraw one", "approve --step 2,approve --step 5,approve --withdraw --step 5", "2 narrow", false},
 		{"withdraw all that have not started", atStep2 + "approve,approve --step 4,approve --step 5,start,approve --withdraw", "2 narrow", false},
 		{"withdraw too late", atStep2 + "approve,start,approve --withdraw --step 2", "2 narrow", true},
@@ -158,13 +157,5 @@ func TestOnlyTheIntendedStepIsApproved(t *testing.T) {
 				t.Errorf("approved %q; want %q", got, tt.approved)
 			}
 		})
-	}
-}
-
-func TestReleaseDoesNotApproveAnIrreversibleStepAheadOfTime(t *testing.T) {
-	r := newStoredRun(t, plan.Planned{ID: "roll"}, plan.Planned{ID: "scrub", NeedsApproval: true, Irreversible: true})
-	r.must(r.play("start"))
-	if err := r.play("release"); err == nil || len(r.control().Approvals) > 0 {
-		t.Errorf("release returned %v and approved %v; want a refusal", err, r.control().Approvals)
 	}
 }

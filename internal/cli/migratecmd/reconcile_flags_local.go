@@ -41,7 +41,7 @@ func (l localFlags) checks(key string) localFlag {
 	if saved := l.flags[key]; saved.Dir != "" { // and not another flag, by its name
 		return saved
 	}
-	var values []string // b1a2529 has a file for each key, without a directory
+	var values []string // the cache may instead have a file for each key, which names no directory
 	if l.path == "" || readJSONFile(filepath.Join(filepath.Dir(l.path), filepath.Base(key)+".json"), &values) != nil {
 		return localFlag{}
 	}

@@ -45,8 +45,8 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 			if o.yes && o.dryRun {
 				return errYesAndDryRun
 			}
-			if !o.yes {
-				s = question.UnlessRedirected(s)
+			if !o.yes && !s.PrintsToTerminal() {
+				s.In = strings.NewReader("") // the operator does not see the rollback, and so cannot agree to it
 			}
 			o.asks = o.short && !o.yes && !o.dryRun && o.output != "json" && question.CanAsk(s)
 			if !cmd.Flags().Changed("to") {

@@ -18,15 +18,6 @@ func CanAsk(s console.Streams) bool {
 	return ok && console.IsTerminal(in) && console.IsTerminal(s.Err)
 }
 
-// UnlessRedirected returns streams on which nothing is asked if standard output is not a terminal. It is for commands that asked
-// nothing in an earlier release: a script that captures their output must not wait for an answer, even if it has a terminal.
-func UnlessRedirected(s console.Streams) console.Streams {
-	if !s.PrintsToTerminal() {
-		s.In = strings.NewReader("")
-	}
-	return s
-}
-
 // Line asks a question, and returns the answer, which may have been pasted. The end of the input counts as an empty answer, and sets
 // ended.
 func Line(ctx context.Context, s console.Streams, text string) (answer string, ended bool, err error) {
