@@ -89,9 +89,8 @@ type Report struct {
 
 	// Unread are those of NotChecked and Unknown that are failed reads, and may hide a blocker.
 	Unread []string `json:"-"`
-	// Denied are those of NotChecked that need a permission which release 16d3eb5 did not need. They may hide a blocker too, so a
-	// migration does not start with these credentials. They are not in Unread, so that a command that only reads keeps its exit code
-	// with the permissions of that release.
+	// Denied are those of NotChecked that lack a required permission. They may hide a blocker too, so a migration does not start with these
+	// credentials. Unlike Unread, they change no exit code of a command that only reads, since that may have other credentials than a run.
 	Denied []string `json:"-"`
 	// NeedsMigration is false if the nodes have reached DNS mode None, or use hosted DNS.
 	NeedsMigration bool `json:"-"`

@@ -46,6 +46,8 @@ type Previews struct {
 	NotChecked []string
 	// UnreadAddons says which add-ons could not be checked for lack of a permission; usually empty.
 	UnreadAddons string
+	// AddonsAreDenied means that a migration requires that permission.
+	AddonsAreDenied bool
 }
 
 // A FullRole is an IAM role whose inline policies would have too many characters together.

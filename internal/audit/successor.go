@@ -37,8 +37,10 @@ func (in Input) Successor(g cloud.Group) (s Successor) {
 	switch unusable := in.Inspection.Images[g.Template.Image].Unusable; {
 	case unusable != "":
 		s.Problems = append(s.Problems, fmt.Sprintf("image: %s %s", g.Template.Image, unusable))
+	case !os.known && in.hasNodeWithImageOf(g):
+		// That Node names its system, which is none of those that kOps has dropped.
 	case !os.known:
-		s.NotChecked = append(s.NotChecked, "operating system: "+os.source)
+		s.NotChecked = append(s.NotChecked, "operating system: "+os.source+"; "+tryTheImage)
 	case err != nil:
 		s.NotChecked = append(s.NotChecked, "operating system: the version of nodeup is unknown")
 	case !os.SupportedBy(nodeup):
@@ -55,4 +57,39 @@ func (in Input) osOfSuccessor(g cloud.Group) identifiedOS {
 		return os
 	}
 	return in.osOfGroup(in.Spec.Groups[at])
+}
+
+const tryTheImage = "set spec.image to an image that a Node of the cluster runs, or first give this image to a group of workers"
+
+// hasNodeWithImageOf reports whether an instance has joined the cluster with the image of a group's launch template.
+func (in Input) hasNodeWithImageOf(g cloud.Group) bool {
+	for _, other := range in.Cloud.Groups {
+		for _, i := range other.Living() {
+			_, hasNode := in.Inspection.OSImages[i.ID]
+			hasImage := g.Template.Image == "" || i.Image == g.Template.Image // only AWS shows the image of a template
+			if hasNode && hasImage {
+				return true
+			}
+		}
+	}
+
+	return false
+}
+
+// checkControlPlaneImages names before a migration the images for which it would refuse to terminate a control-plane node.
+func checkControlPlaneImages(in Input, r *Report) {
+	if in.Cloud == nil || len(in.Inspection.OSImages) == 0 || !in.NeedsMigration() {
+		return
+	}
+
+	for _, g := range in.Cloud.Groups {
+		if g.Role != cluster.RoleControlPlane || in.hasNodeWithImageOf(g) {
+			continue
+		}
+
+		os := in.osOfSuccessor(g)
+		if !os.known {
+			r.addUnread("whether a new node of %s can boot its image: %s; %s", g.Name, os.source, tryTheImage)
+		}
+	}
 }

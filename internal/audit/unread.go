@@ -46,6 +46,9 @@ func reportDeniedReads(in Input, r *Report) {
 	for _, line := range describeFailedReads(gaps) {
 		r.addDenied("%s", line)
 	}
+	if previews := in.Inspection.Previews; previews.AddonsAreDenied {
+		r.addDenied("%s", previews.UnreadAddons)
+	}
 }
 
 // SkippedChecks returns a line for each check of [Inspection.Skipped], and one for the add-ons that could not be read.

@@ -30,6 +30,7 @@ var upgradeChecks = []func(Input, *Report){
 	reportNamesToMove,
 	checkImages,
 	checkLaunches,
+	checkControlPlaneImages,
 	checkBootObjects,
 	checkAddonManifests,
 	checkStaleAddons,
@@ -54,7 +55,7 @@ type Inspection struct {
 	Previews  Previews
 	// Gaps are the reads that failed.
 	Gaps []cloud.Gap
-	// Denied are the reads that failed for lack of a permission that release 16d3eb5 did not need. They are not in Gaps.
+	// Denied are the reads that failed for lack of a permission that a migration requires.
 	Denied []cloud.Gap
 	// Skipped are the checks that a migration can do without, such as those whose permissions are optional. They change no exit code.
 	Skipped []cloud.Gap
@@ -96,5 +97,8 @@ func (r *Report) addExpectation(topic, format string, args ...any) {
 
 // addNotChecked names something that can stop the upgrade and could not be checked.
 func (r *Report) addNotChecked(format string, args ...any) {
-	r.NotChecked = append(r.NotChecked, fmt.Sprintf(format, args...))
+	line := fmt.Sprintf(format, args...)
+	if !slices.Contains(r.NotChecked, line) {
+		r.NotChecked = append(r.NotChecked, line)
+	}
 }

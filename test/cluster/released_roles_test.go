@@ -7,7 +7,6 @@ import (
 	"errors"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -22,7 +21,7 @@ import (
 
 const migrator = " --user system:serviceaccount:shop:migrator"
 
-// withRealAddons returns a default cluster whose add-ons kOps has applied, and the kubeconfig of a user with the roles of release 02d3878.
+// withRealAddons returns a default cluster whose add-ons kOps has applied, and the kubeconfig of a user with too few permissions.
 func withRealAddons(t *testing.T) (s *setup, kubeconfig string) {
 	fixture.UseRealKops(t)
 	s = emptyAccount(t, "prod.k8s.local")
@@ -34,11 +33,19 @@ func withRealAddons(t *testing.T) (s *setup, kubeconfig string) {
 	s.applyAddons(os.Getenv("KOPS_BEFORE"))
 
 	kubeconfig = s.newUser("migrator")
-	s.applyRoles(accesstest.Released)
+	s.applyRoles(accesstest.Narrow)
 	s.typeLine(0, "kubectl create clusterrolebinding migrator --clusterrole migrator"+migrator)
 	s.typeLine(0, "kubectl create rolebinding migrator --namespace kube-system --role migrator"+migrator)
 	s.awaitAccess(kubeconfig, kube.Access{Verb: "create", Resource: "pods", Namespace: "kube-system"})
 	return s, kubeconfig
+}
+
+// applyReleasedRoles gives a user of [setup.newUser] the roles that release a9bfe0d prints.
+func (s *setup) applyReleasedRoles(user, kubeconfig string) {
+	s.Helper()
+	s.applyRoles(strings.ReplaceAll(accesstest.Released, `"alice"`, "system:serviceaccount:shop:"+user))
+	s.awaitAccess(kubeconfig, kube.Access{Verb: "watch", Resource: "nodes"})
+	s.awaitAccess(kubeconfig, kube.Access{Verb: "get", Resource: "pods", Subresource: "portforward", Namespace: "kube-system"})
 }
 
 // dryRunAsJSON returns the refusals of a start, each after its cause, and what was not checked.
@@ -77,41 +84,27 @@ func (s *setup) wantNothingChanged() {
 	}
 }
 
-func TestAScriptStartsWithTheRolesOfAnEarlierRelease(t *testing.T) {
+func TestMissingPermissionsAreNamedAndTheReleasedRolesSuffice(t *testing.T) {
 	s, kubeconfig := withRealAddons(t)
 	s.playChannels()
 	as := []string{"--kubeconfig", kubeconfig}
 
-	// As that release has documented them, the roles do not allow keep-dns-controller.
-	missing := []string{"get, list, watch on endpoints, ingress, ingresses.networking.k8s.io", "watch on nodes, pods", "muster iam operator-roles --changes" + migrator}
+	missing := []string{"to find the edits of kOps's add-ons", "watch on nodes, pods", "muster iam operator-roles --changes" + migrator}
 	s.wantOutput(oneLine(s.migrateCommand(0, append(as, "--dry-run")...)), append(missing, "Not ready")...)
 	s.wantOutput(oneLine(s.migrateCommand(2, append(as, "--yes")...)), missing...)
-	if refusals, _ := s.dryRunAsJSON(kubeconfig); len(refusals) != 1 || !strings.HasPrefix(refusals[0], "denied: ") {
-		t.Errorf("the refusals are %q, want one denial", refusals)
+	if refusals, _ := s.dryRunAsJSON(kubeconfig); len(refusals) == 0 || !strings.HasPrefix(refusals[0], "denied: ") {
+		t.Errorf("the refusals are %q, want a denial", refusals)
 	}
 	s.wantNothingChanged()
 
-	s.applyRoles(accesstest.Correction)
-	s.typeLine(0, "kubectl create clusterrolebinding migrator-as-dns-controller --clusterrole migrator-as-dns-controller"+migrator)
-	s.awaitAccess(kubeconfig, kube.Access{Verb: "watch", Resource: "nodes"})
-
-	const unread = "the edits of the add-ons aws-cloud-controller.addons.k8s.io"
-	s.do(0, append([]string{"audit", "cluster", "--fail-on", "blocker"}, as...)...)
-	if refusals, notChecked := s.dryRunAsJSON(kubeconfig); len(refusals) > 0 || !strings.Contains(notChecked, unread) {
+	s.applyReleasedRoles("migrator", kubeconfig)
+	if refusals, notChecked := s.dryRunAsJSON(kubeconfig); len(refusals) > 0 || strings.Contains(notChecked, "the edits of") {
 		t.Errorf("the refusals are %q, and this was not checked:\n%s", refusals, notChecked)
 	}
 
-	for _, flags := range [][]string{nil, {"--yes"}} {
-		term := s.inTerminal(slices.Concat([]string{"migrate", "--kops-before", os.Getenv("KOPS_BEFORE")}, as, flags)...)
-		term.Answer("^Migrate although edits of the add-ons", "no")
-		term.WantExit(0)
-		s.wantOutput(oneLine(term.String()), unread)
-	}
-	s.wantNothingChanged()
-
 	before := instances(s.observe().Cloud)
 	run := oneLine(s.migrateCommand(3, append(as, "--yes")...))
-	s.wantOutput(run, "Muster could not check "+unread, "clusterrole/kops:dns-controller: removed the label", "not checked: "+unread)
+	s.wantOutput(run, "clusterrole/kops:dns-controller: removed the label")
 	s.wantReplaced(before, cluster.RoleNode)
 
 	for _, code := range []int{3, 0} {
@@ -124,11 +117,6 @@ func TestAScriptStartsWithTheRolesOfAnEarlierRelease(t *testing.T) {
 func TestThePrintedCommandGivesAUserAllPermissions(t *testing.T) {
 	s, kubeconfig := withRealAddons(t)
 	as := []string{"--kubeconfig", kubeconfig}
-
-	// The roles of the earlier release can list the Deployments of kube-system, and get its ConfigMaps.
-	s.kubectl("Deployment/coredns", "set resources OBJECT --limits memory=0.5Gi")
-	s.wantOutput(oneLine(s.migrateCommand(4, append(as, "--dry-run")...)), "512Mi -> 170Mi")
-	s.kubectl("Deployment/coredns", "set resources OBJECT --limits memory=170Mi")
 
 	// Without this list, the audit ends the command before the runner's checks.
 	s.typeLine(0, `kubectl patch clusterrole migrator --type json --patch '[{"op":"remove","path":"/rules/5"}]'`)

@@ -11,7 +11,7 @@ import (
 // LaunchChecker is a [Provider] that can tell whether the cloud would create a machine. kOps deletes a machine before it creates the
 // successor, everywhere but on AWS.
 type LaunchChecker interface {
-	// CheckLaunch fails only if a retry may succeed. What the credentials do not allow is not checked.
+	// CheckLaunch fails only if a retry may succeed. What the credentials do not allow is in [LaunchCheck.Unread].
 	CheckLaunch(ctx context.Context, l Launch) (LaunchCheck, error)
 }
 
@@ -26,7 +26,9 @@ type Launch struct {
 type LaunchCheck struct {
 	// Problems each prevent it.
 	Problems []string
-	// NotChecked names what is unknown, and why.
+	// Unread names the parts that the cloud has refused to tell, and why.
+	Unread []string
+	// NotChecked names the parts that no credentials would show, and why.
 	NotChecked []string
 }
 
@@ -44,7 +46,7 @@ func (c *LaunchCheck) Add(part, problem string, err error) error {
 	case errors.Is(err, ErrTransient):
 		return err
 	case err != nil:
-		c.NotChecked = append(c.NotChecked, fmt.Sprintf("%s: %s", part, humanize.Line(err.Error())))
+		c.Unread = append(c.Unread, fmt.Sprintf("%s: %s", part, humanize.Line(err.Error())))
 	case problem != "":
 		c.Problems = append(c.Problems, part+" "+humanize.Line(problem))
 	}

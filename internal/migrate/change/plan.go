@@ -242,7 +242,8 @@ func (r *planReview) recordOf(a answers) *shown.Record {
 		Needed:  r.needed(a),
 		Pending: lists.Map(a.baseline.Changes, drift.Change.Checksum),
 	}
-	record.Addons, record.AddonReads = r.API != nil && r.Found.UnreadAddons == "", r.reviewer.AddonReads()
+	record.Addons = r.API != nil && r.reviewer.HasReadAllAddons()
+	record.SomeAddons = !r.reviewer.HasReadAllAddons()
 	record.Add(a.migration.Changes, a.migration.Undigested)
 	record.Add(a.baseline.Changes, a.baseline.Undigested)
 	return record

@@ -10,21 +10,17 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe/access"
 )
 
-// AddonReads returns the requests for the add-ons' objects that the user was allowed, if others were denied. It returns nil otherwise.
-func (r *Reviewer) AddonReads() []string {
-	if partial, ok := errors.AsType[*liveaddons.PartialError](r.skipped); ok {
-		return partial.Allowed
-	}
-	return nil
-}
+// HasReadAllAddons reports whether the reviews so far have left out no object of the add-ons.
+func (r *Reviewer) HasReadAllAddons() bool { return r.skipped == nil }
 
-// skipUnreadAddons is the [Reviewer.SkipAddons] of a plan. The roles of earlier releases cannot read all add-ons, and scripts keep them.
+// skipUnreadAddons is the [Reviewer.SkipAddons] of a plan. A dry run may have fewer permissions than the run.
 func (r *planReview) skipUnreadAddons(_ context.Context, cause error) bool {
 	if !liveaddons.IsDenied(cause) {
 		return false
 	}
 
 	r.Found.UnreadAddons = DescribeUnreadAddons(cause) + ". An update may undo such changes, and Muster cannot save them; " + access.Advice
+	r.Found.AddonsAreDenied = !liveaddons.LacksOnlyOwnObjects(cause)
 	return true
 }
 

@@ -30,14 +30,20 @@ func (c *Cluster) inspectImages(ctx context.Context, from Sources) {
 			ids = append(ids, g.Template.Image)
 		}
 	}
-	var err error
-	if c.Inspection.Images, err = readImages(ctx, from.Provider, ids); err != nil {
-		c.AddInspectionGap("whether the AMIs still exist", c.describeCloudError(err))
+
+	const what = "whether the AMIs still exist"
+	images, err := readImages(ctx, from.Provider, ids)
+	c.Inspection.Images = images
+	if err != nil {
+		c.AddInspectionGap(what, c.describeCloudError(err))
+	}
+	if errors.Is(err, cloud.ErrDenied) { // a run would stop before it replaces the control plane
+		c.AddDeniedRead(what, c.describeCloudError(err))
 	}
 }
 
 // readImagesToPin describes the AMIs that package imagepin needs the names of. A read that fails is an error, since an update would
-// then run without the pin, unless it is denied: the IAM policy of earlier releases lacks ec2:DescribeImages.
+// then run without the pin, unless it is denied: no migration starts without that permission, and a rollback must not need it.
 func (c *Cluster) readImagesToPin(ctx context.Context, p cloud.Provider, seen *cloud.Observation) (map[string]cloud.Image, error) {
 	images, err := readImages(ctx, p, imagepin.NamesNeeded(c.Spec, seen))
 	if errors.Is(err, cloud.ErrDenied) {

@@ -12,15 +12,16 @@ import (
 )
 
 // What is unread changes the exit code of a command that only reads, and what is denied does not.
-func TestOnlyAPermissionThat16d3eb5DidNotNeedCountsAsDenied(t *testing.T) {
+func TestADeniedReadIsNamedWithTheCommandThatAllowsIt(t *testing.T) {
 	for read, want := range map[string]struct {
 		advice string
 		denied bool
 	}{
-		"volumes":              {"muster iam operator-policy", true},
-		"persistentvolumes":    {"to list persistentvolumes", true},
-		"subnets":              {"muster iam operator-policy", false},
-		"poddisruptionbudgets": {"list poddisruptionbudgets", false},
+		"volumes":                         {"muster iam operator-policy", true},
+		"persistentvolumes":               {"muster iam operator-roles", true},
+		"validatingwebhookconfigurations": {"muster iam operator-roles", true},
+		"subnets":                         {"muster iam operator-policy", false},
+		"poddisruptionbudgets":            {"list poddisruptionbudgets", false},
 	} {
 		l := newLiveCluster(t, withEtcd("etcdMembers: [{name: a, instanceGroup: masters}]")...)
 		l.denied = read

@@ -20,7 +20,7 @@ func (c *Cluster) inspectEtcdVolumes(ctx context.Context, _ Sources) {
 		c.AddInspectionGap("etcd volumes", fmt.Sprintf("Muster finds them by a tag that kOps %s adds", kops.ControlPlaneTag.First()))
 		return
 	}
-	switch c.Inspection.Run.EtcdVolumes, err = c.listEtcdVolumes(ctx); {
+	switch c.Inspection.Run.EtcdVolumes, err = c.ListEtcdVolumes(ctx); {
 	case errors.Is(err, cloud.ErrDenied):
 		c.AddDeniedRead("etcd volumes", c.describeCloudError(err))
 	case err != nil:
@@ -28,18 +28,18 @@ func (c *Cluster) inspectEtcdVolumes(ctx context.Context, _ Sources) {
 	}
 }
 
-// EtcdVolumes lists the volumes that etcd-manager would find. The result is nil, and not empty, if there is nothing to compare with
-// the spec. That includes a cloud other than AWS which refuses the list, as the audit reports: its credentials may be scoped to what
-// earlier releases read.
+// EtcdVolumes is [Cluster.ListEtcdVolumes] for a caller that can do without the list if a cloud other than AWS refuses it.
 func (c *Cluster) EtcdVolumes(ctx context.Context) ([]cloud.EtcdVolume, error) {
-	volumes, err := c.listEtcdVolumes(ctx)
+	volumes, err := c.ListEtcdVolumes(ctx)
 	if c.Spec.Cloud != cluster.AWS && ctx.Err() == nil && !errors.Is(err, cloud.ErrTransient) {
 		return volumes, nil
 	}
 	return volumes, err
 }
 
-func (c *Cluster) listEtcdVolumes(ctx context.Context) ([]cloud.EtcdVolume, error) {
+// ListEtcdVolumes lists the volumes that etcd-manager would find. The result is nil, and not empty, if there is nothing to compare with
+// the spec.
+func (c *Cluster) ListEtcdVolumes(ctx context.Context) ([]cloud.EtcdVolume, error) {
 	if len(c.Features.Spec.EtcdMembers()) == 0 {
 		return nil, nil
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 // inspectInstanceSettings finds what the running instances have, and their replacements would lack. It leaves out what the spec shows to be
-// the work of a program; package workloads does the same with the cluster's API. What cannot be read is only named, since the policies
-// of earlier releases lack some of the permissions.
+// the work of a program; package workloads does the same with the cluster's API. What cannot be read is only named, since some of
+// the permissions are optional.
 func (c *Cluster) inspectInstanceSettings(ctx context.Context, from Sources) {
 	reader, hasSettings := from.Provider.(cloud.InstanceSettingReader)
 	if !hasSettings || c.Cloud == nil || !c.Audit().NeedsMigration() {

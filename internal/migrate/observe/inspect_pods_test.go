@@ -274,19 +274,11 @@ func TestTerminationProtectionBlocks(t *testing.T) {
 	wantShown(t, l.inspected(t, protectingCloud{l, nil}), "MU729", "for i-masters of masters, so")
 }
 
-func TestAnOptionalPermissionThatIsMissingOnlySkipsItsCheck(t *testing.T) {
+func TestNoMigrationStartsIfTerminationProtectionMayNotBeRead(t *testing.T) {
 	l := newLiveCluster(t)
-	allowed := audit.Run(l.inspected(t, l), nil)
+	r := audit.Run(l.inspected(t, protectingCloud{l, cloud.ErrDenied}), nil)
 
-	l.denied = "validatingwebhookconfigurations"
-	in := l.inspected(t, protectingCloud{l, cloud.ErrDenied})
-	skipped := in.SkippedChecks()
-	if len(skipped) != 2 || !strings.HasPrefix(skipped[0], "termination protection of 1 instance") || !strings.HasPrefix(skipped[1], "admission webhooks") {
-		t.Errorf("the skipped checks are %q", skipped)
-	}
-
-	r := audit.Run(in, nil)
-	if !slices.Equal(r.Unread, allowed.Unread) || !slices.Equal(r.Denied, allowed.Denied) || len(r.NotChecked) != len(allowed.NotChecked)+2 {
-		t.Errorf("unread: %q; denied: %q; not checked: %q", r.Unread, r.Denied, r.NotChecked)
+	if len(r.Denied) != 1 || !strings.HasPrefix(r.Denied[0], "termination protection of 1 instance") || !strings.Contains(r.Denied[0], "muster iam operator-policy") {
+		t.Errorf("the denied reads are %q", r.Denied)
 	}
 }

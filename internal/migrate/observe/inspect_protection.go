@@ -2,7 +2,7 @@ package observe
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/audit"
@@ -23,8 +23,11 @@ func (c *Cluster) inspectTerminationProtection(ctx context.Context, from Sources
 	// The control plane comes first, since a refusal there comes late, and leaves a control-plane node drained.
 	instances := slices.Concat(c.instancesToTerminate(cluster.RoleControlPlane), c.instancesToTerminate(cluster.RoleNode))
 	protected, err := reader.TerminationProtection(ctx, lists.Map(instances, func(i audit.Instance) string { return i.ID }))
-	if err != nil {
-		what := fmt.Sprintf("termination protection of %s", humanize.Count(len(instances)-len(protected), "instance"))
+	what := "termination protection of " + humanize.Count(len(instances)-len(protected), "instance")
+	switch {
+	case errors.Is(err, cloud.ErrDenied):
+		c.AddDeniedRead(what, c.describeCloudError(err))
+	case err != nil:
 		c.AddSkippedCheck(what, c.describeCloudError(err))
 	}
 

@@ -44,6 +44,10 @@ func (c *Cluster) inspectLaunches(ctx context.Context, _ Sources) {
 			c.AddInspectionGap(audit.GapLaunches, humanize.Line(err.Error()))
 			return
 		}
+
 		c.Inspection.Launches[g.Name] = check
+		for _, why := range check.Unread {
+			c.Inspection.Denied = append(c.Inspection.Denied, cloud.Gap{What: audit.GapLaunches, Subject: g.Name, Why: why})
+		}
 	}
 }

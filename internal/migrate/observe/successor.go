@@ -8,20 +8,22 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Successor is what is known about the next instance of a control-plane group.
 type Successor struct {
 	audit.Successor
+	// Elsewhere are the URLs of the files that it reads at boot from outside the cluster's folder, where no printed policy lets Muster look.
+	// Each update by kOps reads them, and creates those that are missing.
+	Elsewhere []string
 	// Unreadable says why the files that it reads at boot could not be listed; empty if they were.
 	Unreadable string
 }
 
 // Successors evaluates whether the next instance of each of some control-plane groups can boot, by group. osImages holds what
 // the Nodes report as their operating system, by instance ID. A read that fails is an error, since a retry may succeed,
-// unless it is denied. The AMI then counts as not checked: the IAM policy of earlier releases lacks ec2:DescribeImages.
+// unless it is denied. The AMI then counts as not checked.
 func (c *Cluster) Successors(ctx context.Context, groups []cloud.Group, osImages map[string]string) (map[string]Successor, error) {
 	ids := lists.Map(groups, func(g cloud.Group) string { return g.Template.Image })
 	images, denied := readImages(ctx, c.provider, ids)
@@ -34,7 +36,7 @@ func (c *Cluster) Successors(ctx context.Context, groups []cloud.Group, osImages
 	for _, g := range groups {
 		s := Successor{Successor: in.Successor(g)}
 		if denied != nil {
-			s.NotChecked = append(s.NotChecked, "whether the AMI still exists: "+humanize.Line(denied.Error()))
+			s.NotChecked = append(s.NotChecked, "whether the AMI still exists: "+c.describeCloudError(denied))
 		}
 		if err := index.checkBootObjects(ctx, g, &s); err != nil {
 			return nil, err
@@ -55,10 +57,7 @@ func (x objectIndex) checkBootObjects(ctx context.Context, g cloud.Group, s *Suc
 	if err != nil {
 		return err
 	}
-	s.Unreadable = objects.ReadError
-	for _, url := range objects.Elsewhere {
-		s.NotChecked = append(s.NotChecked, "whether "+url+" exists: it is outside the cluster's folder of the state store")
-	}
+	s.Unreadable, s.Elsewhere = objects.ReadError, objects.Elsewhere
 	if len(objects.Missing) > 0 {
 		folder := strings.TrimRight(c.configBase(g.Name), "/") + "/"
 		s.Problems = append(s.Problems, "the state store lacks "+folder+strings.Join(objects.Missing, ", "+folder)+

@@ -23,19 +23,15 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 )
 
-// Released has the roles that the manual of release 02d3878 describes. They do not allow the step keep-dns-controller.
+// Released has the roles that release a9bfe0d prints for a migration. Muster requires no other permission.
 //
-//go:embed 02d3878.yaml
+//go:embed a9bfe0d.yaml
 var Released string
 
-// Correction is the role that [Released] lacks. It has the rules of dns-controller's own.
-const Correction = `apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata: {name: migrator-as-dns-controller}
-rules:
-- {apiGroups: [""], resources: [endpoints, services, pods, ingress, nodes], verbs: [get, list, watch]}
-- {apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [get, list, watch]}
-`
+// Narrow has the roles that the manual of release 02d3878 describes. They allow a rollback, and no migration.
+//
+//go:embed 02d3878.yaml
+var Narrow string
 
 // Roles are all that a user has. One without a namespace is a ClusterRole. They have no wildcards.
 type Roles []rbacv1.Role

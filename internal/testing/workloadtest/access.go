@@ -2,7 +2,6 @@ package workloadtest
 
 import (
 	"bytes"
-	_ "embed"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -29,14 +28,9 @@ func (c *Cluster) Forbid(forbids func(Request) bool) {
 	c.forbids = forbids
 }
 
-// releasedManifests are the roles that release a9bfe0d prints for a migration.
-//
-//go:embed a9bfe0d.yaml
-var releasedManifests string
-
 var releasedRoles = sync.OnceValue(func() accesstest.Roles {
 	var roles accesstest.Roles
-	for document := range strings.SplitSeq(releasedManifests, "---\n") {
+	for document := range strings.SplitSeq(accesstest.Released, "---\n") {
 		var role rbacv1.Role // a binding has no rules
 		err := yaml.Unmarshal([]byte(document), &role)
 		if err != nil {

@@ -138,7 +138,7 @@ func isOneOf(err error, refusals []refusal) bool {
 }
 
 // awaitShown follows a change, and waits for at most the operator's timeout until a read shows it. A read that does not find its resource
-// is repeated. One that is denied ends the wait without an error, since the policy of an earlier release may allow only the change.
+// is repeated. One that is denied ends the wait without an error, since the change is made, and a rollback must be able to end.
 func (o *Operator) awaitShown(ctx context.Context, what string, isShown func(context.Context) (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()

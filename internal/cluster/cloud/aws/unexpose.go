@@ -29,9 +29,7 @@ func (o *Operator) ReadAccess(ctx context.Context, want cloud.Exposure) (access 
 		return access, nil
 	}
 	enabled, err := o.isCrossZone(ctx, want.Balancer)
-	if errors.Is(err, cloud.ErrDenied) { // as with the policy of an earlier release
-		return access, nil
-	} else if err != nil {
+	if err != nil {
 		return access, err
 	}
 	access.CrossZone = &enabled

@@ -15,11 +15,13 @@ import (
 
 var _ cloud.LaunchChecker = (*Provider)(nil)
 
-// errNoLimits is why the quota is unknown (https://github.com/hetznercloud/hcloud-go/issues/302).
-var errNoLimits = errors.New("the Hetzner API does not return an account's limits")
+// noLimits is why the quota is unknown (https://github.com/hetznercloud/hcloud-go/issues/302).
+const noLimits = cloud.LaunchQuota + ": the Hetzner API does not return an account's limits"
 
 // CheckLaunch looks up the server type in the group's locations, and the image for that type's architecture.
 func (p *Provider) CheckLaunch(ctx context.Context, l cloud.Launch) (c cloud.LaunchCheck, _ error) {
+	c.NotChecked = []string{noLimits}
+
 	serverType, _, err := p.client.ServerType.Get(ctx, l.MachineType)
 	if err = c.Add(cloud.LaunchMachineType, serverTypeProblem(serverType, l), rest.Classify("read server type "+l.MachineType, ignoreNotFound(err))); err != nil {
 		return c, err
@@ -30,8 +32,7 @@ func (p *Provider) CheckLaunch(ctx context.Context, l cloud.Launch) (c cloud.Lau
 	}
 	image, _, err := p.client.Image.GetForArchitecture(ctx, l.Image, architecture)
 	return c, errors.Join(
-		c.Add(cloud.LaunchImage, imageProblem(image, l.Image), rest.Classify("read image "+l.Image, ignoreNotFound(err))),
-		c.Add(cloud.LaunchQuota, "", errNoLimits))
+		c.Add(cloud.LaunchImage, imageProblem(image, l.Image), rest.Classify("read image "+l.Image, ignoreNotFound(err))))
 }
 
 func ignoreNotFound(err error) error {

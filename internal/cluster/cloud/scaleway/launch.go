@@ -16,12 +16,12 @@ import (
 
 var _ cloud.LaunchChecker = (*Provider)(nil)
 
-var errQuotaNotRead = errors.New("it is not read on Scaleway")
-
 // CheckLaunch looks up the commercial type in the group's zone, and an image with the spec's label for that type, as kOps does
 // (v1.36.2:upup/pkg/fi/cloudup/scalewaytasks/instance.go, checkImageDifferences).
 func (p *Provider) CheckLaunch(ctx context.Context, l cloud.Launch) (c cloud.LaunchCheck, _ error) {
-	errs := []error{c.Add(cloud.LaunchQuota, "", errQuotaNotRead)}
+	c.NotChecked = []string{cloud.LaunchQuota + ": it is not read on Scaleway"}
+
+	var errs []error
 	for _, zone := range l.Group.Zones {
 		problem, err := p.typeProblem(ctx, scw.Zone(zone), l.MachineType)
 		errs = append(errs, c.Add(cloud.LaunchMachineType, problem, err))

@@ -2,7 +2,6 @@ package liveaddons
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/kube"
@@ -21,33 +20,34 @@ type PartialError struct {
 	Addons []string
 	// Kinds are those of the denied requests.
 	Kinds []string
-	// Allowed and Denied are the paths of the requests.
-	Allowed, Denied []string
+	// lacksRequired means that the printed roles would have allowed one of those requests.
+	lacksRequired bool
 
 	first error
 }
 
-func (e *PartialError) Error() string {
-	if len(e.Denied) <= 1 {
-		return e.first.Error()
-	}
-	return fmt.Sprintf("%v (the first of %d denied reads)", e.first, len(e.Denied))
-}
+func (e *PartialError) Error() string { return e.first.Error() }
 
 // Unwrap returns the first denial.
 func (e *PartialError) Unwrap() error { return e.first }
 
-// ReadsAtLeast reports whether none of some requests, which another user was allowed, has been denied.
-func (e *PartialError) ReadsAtLeast(allowed []string) bool {
-	return !slices.ContainsFunc(e.Denied, func(path string) bool { return slices.Contains(allowed, path) })
+// ownAddon has the operator's own objects, whose kinds no printed role can know
+// (v1.36.2:upup/pkg/fi/cloudup/bootstrapchannelbuilder/bootstrapchannelbuilder.go:168).
+const ownAddon = "cluster-addons.kops.k8s.io"
+
+// LacksOnlyOwnObjects reports whether [Read] has read everything but some objects of the operator's own add-on.
+func LacksOnlyOwnObjects(err error) bool {
+	partial, isPartial := errors.AsType[*PartialError](err)
+	return isPartial && !partial.lacksRequired
 }
 
-// addDenial records that a request for a kind was denied.
-func (r *reader) addDenial(kind string, err error) {
+// addDenial records that a request for a kind was denied. addon is empty for a list.
+func (r *reader) addDenial(addon, kind string, err error) {
 	if r.partial.first == nil {
 		r.partial.first = err
 	}
 	r.partial.Kinds = append(r.partial.Kinds, kind)
+	r.partial.lacksRequired = r.partial.lacksRequired || addon != ownAddon
 }
 
 // denial returns a [*PartialError] for the add-ons that were read; nil if no request was denied that matters.
@@ -63,7 +63,7 @@ func (r *reader) denial(all []addondiff.Addon) error {
 		}
 	}
 
-	e.Addons, e.Kinds, e.Allowed, e.Denied = sorted(e.Addons), sorted(e.Kinds), sorted(r.allowed), sorted(r.denied)
+	e.Addons, e.Kinds = sorted(e.Addons), sorted(e.Kinds)
 	return &e
 }
 

@@ -130,12 +130,10 @@ func (r *reader) readRecords(ctx context.Context, entries []addons.Addon) error 
 func (r *reader) listLabelled(ctx context.Context) error {
 	for _, apiVersion := range slices.Sorted(maps.Keys(addons.PrunedKinds)) {
 		for _, kind := range addons.PrunedKinds[apiVersion] {
-			err := r.list(ctx, apiVersion, kind, "")
-			if IsDenied(err) { // most add-ons are in kube-system, where a role may allow more
-				r.addDenial(kind, err)
-				err = r.list(ctx, apiVersion, kind, "kube-system")
-			}
-			if err != nil && !IsDenied(err) {
+			err := r.list(ctx, apiVersion, kind)
+			if IsDenied(err) {
+				r.addDenial("", kind, err)
+			} else if err != nil {
 				return err
 			}
 		}
@@ -143,9 +141,9 @@ func (r *reader) listLabelled(ctx context.Context) error {
 	return nil
 }
 
-// list adds the labelled objects of a kind in a namespace, or in all, to r.labelled.
-func (r *reader) list(ctx context.Context, apiVersion, kind, namespace string) error {
-	collection, err := r.collection(ctx, apiVersion, kind, namespace)
+// list adds the labelled objects of a kind to r.labelled.
+func (r *reader) list(ctx context.Context, apiVersion, kind string) error {
+	collection, err := r.collection(ctx, apiVersion, kind, "")
 	if collection == "" {
 		return err
 	}
@@ -201,7 +199,7 @@ func (r *reader) readOthers(ctx context.Context, a addondiff.Addon) error {
 		case IsDenied(err):
 			a.Unread[id] = true
 			if !a.New { // which has no edits to lose
-				r.addDenial(id.Kind, err)
+				r.addDenial(a.Name, id.Kind, err)
 			}
 		case err != nil:
 			return err
@@ -217,8 +215,6 @@ func (r *reader) readOthers(ctx context.Context, a addondiff.Addon) error {
 type client struct {
 	api       API
 	resources map[string][]resource // by apiVersion
-	// allowed and denied are the paths of its reads.
-	allowed, denied []string
 }
 
 // resource is an entry of the API server's discovery.
@@ -275,12 +271,8 @@ func (c *client) get(ctx context.Context, path string, query url.Values, answer 
 	err := c.api.Get(ctx, path, query, maxResponse, answer)
 	status, ok := errors.AsType[*kube.StatusError](err)
 	if err == nil || ok && status.NotFound() {
-		c.allowed = append(c.allowed, path)
 		return nil
 	}
 
-	if IsDenied(err) {
-		c.denied = append(c.denied, path)
-	}
 	return fmt.Errorf("get %s: %w", path, err)
 }

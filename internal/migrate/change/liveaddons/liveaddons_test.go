@@ -75,7 +75,7 @@ func TestAFailureOfTheServerIsNoMissingObject(t *testing.T) {
 
 func TestTheObjectsThatMayBeReadAreCompared(t *testing.T) {
 	all, err := read(t, &fakeAPI{failures: map[string]int{"/api/v1/configmaps": http.StatusForbidden, configMaps + "/b": http.StatusForbidden}})
-	if !IsDenied(err) || len(all) != 1 {
+	if !IsDenied(err) || LacksOnlyOwnObjects(err) || len(all) != 1 {
 		t.Fatalf("got %d add-ons, and the error %v", len(all), err)
 	}
 
@@ -119,6 +119,17 @@ func TestOnlyAnAnswerAboutTheObjectIsARefusal(t *testing.T) {
 		tester.Outcome(t.Context(), all[0], all[0].Objects[0])
 		if api.dryRuns != 1 {
 			t.Errorf("%s: %d dry runs for one object and manifest", c.message, api.dryRuns)
+		}
+	}
+}
+
+func TestOnlyTheObjectsOfTheOperatorsOwnAddonNeedNotBeRead(t *testing.T) {
+	for addon, want := range map[string]bool{"cluster-addons.kops.k8s.io": true, "coredns.addons.k8s.io": false} {
+		var r reader
+		r.addDenial(addon, "ServiceMonitor", &kube.StatusError{Code: http.StatusForbidden})
+
+		if got := LacksOnlyOwnObjects(r.denial(nil)); got != want {
+			t.Errorf("%s: got %t, want %t", addon, got, want)
 		}
 	}
 }

@@ -36,14 +36,16 @@ type Record struct {
 	Pending []string `json:"pending,omitempty"`
 	// Addons means that the previews were compared with the objects of the add-ons.
 	Addons bool `json:"addons,omitempty"`
-	// AddonReads is set instead if the user could read only some of those objects. It has the paths of the requests that were allowed.
+	// SomeAddons is set instead if the user could read only some of those objects.
+	SomeAddons bool `json:"someAddons,omitempty"`
+	// AddonReads is another stored form of SomeAddons, with the paths of the requests that were allowed.
 	AddonReads []string `json:"addonReads,omitempty"`
 }
 
-// HasCheckedAddons reports whether the run began with a check of all objects of the add-ons. The first release that made that check does
-// not set Addons, and is the first to set Needed and Pending.
+// HasCheckedAddons reports whether the run began with a check of all objects of the add-ons. A record that says neither shows that by
+// Needed or Pending, which came with the check.
 func (r Record) HasCheckedAddons() bool {
-	if len(r.AddonReads) > 0 {
+	if r.SomeAddons || len(r.AddonReads) > 0 {
 		return false
 	}
 	return r.Addons || len(r.Needed) > 0 || len(r.Pending) > 0

@@ -32,12 +32,14 @@ const (
 type Images struct {
 	Kube typed.Client
 	Node *corev1.Node
+	// Witnesses are the Nodes whose copy of an image shows that it is a part of the machine image. Default none.
+	Witnesses []*corev1.Node
 	// Poll is the interval between observations.
 	Poll time.Duration
 }
 
 // Pull returns an error that names an image which the node cannot pull. It asks the registry even for an image that the node has. If
-// the registry does not answer for such an image, it may be a part of the machine image, and is only logged.
+// the registry does not answer for an image that a witness has, that is only logged.
 func (p Images) Pull(ctx context.Context, images []string, log func(string)) (err error) {
 	if err := deletePod(ctx, p.Kube, pullPod); err != nil { // a killed process may have left it
 		return err
@@ -64,10 +66,10 @@ func (p Images) Pull(ctx context.Context, images []string, log func(string)) (er
 					pending = fmt.Sprintf("%s has not been pulled (%s)", image, describe(pod))
 				}
 				continue
-			case missing || !p.nodeHas(image):
+			case missing || !p.isWitnessed(image):
 				return fmt.Errorf("a control-plane node cannot pull %s: %s", image, failure)
 			default:
-				log("not checked: whether a new control-plane node gets " + image + ", which the old one has and its registry does not serve")
+				log("not checked: whether a new control-plane node gets " + image + ", which a node has and its registry does not serve")
 			}
 			images = slices.DeleteFunc(slices.Clone(images), func(other string) bool { return other == image })
 		}
@@ -140,10 +142,18 @@ func causeOf(message, image string) string {
 	return humanize.Line(message)
 }
 
-// nodeHas reports whether the Node lists an image, by its tag or by its digest.
-func (p Images) nodeHas(image string) bool {
+// isWitnessed reports whether a witness lists an image, by its tag or by its digest.
+func (p Images) isWitnessed(image string) bool {
 	tagged, digest, pinned := strings.Cut(image, "@")
-	return slices.ContainsFunc(p.Node.Status.Images, func(i corev1.ContainerImage) bool {
-		return slices.ContainsFunc(i.Names, func(name string) bool { return name == tagged || pinned && strings.HasSuffix(name, "@"+digest) })
-	})
+	isImage := func(name string) bool { return name == tagged || pinned && strings.HasSuffix(name, "@"+digest) }
+
+	for _, n := range p.Witnesses {
+		for _, has := range n.Status.Images {
+			if slices.ContainsFunc(has.Names, isImage) {
+				return true
+			}
+		}
+	}
+
+	return false
 }

@@ -29,11 +29,16 @@ func (g Guard) CheckUpdate(ctx context.Context) error {
 // DataProblem says why a new control-plane node of an observed cluster could give etcd other data than it has; "" if nothing is known
 // against it. allAttached is true if every volume must be attached, because all control-plane nodes work. If one of its reads fails, it
 // returns the error and what the other read has shown.
-func DataProblem(ctx context.Context, seen *observe.Cluster, allAttached bool) (string, error) {
+func DataProblem(ctx context.Context, seen *observe.Cluster, allAttached, isRollback bool) (string, error) {
 	in := seen.Audit()
 	folders, controlErr := seen.EtcdControl(ctx)
 	findings := audit.CheckEtcdControl(in, folders)
-	volumes, volumesErr := seen.EtcdVolumes(ctx)
+
+	listVolumes := seen.ListEtcdVolumes
+	if isRollback {
+		listVolumes = seen.EtcdVolumes
+	}
+	volumes, volumesErr := listVolumes(ctx)
 	if volumes != nil {
 		findings = append(findings, audit.CheckEtcdVolumes(in, volumes, allAttached)...)
 	}

@@ -3,6 +3,7 @@ package kopsexec
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
@@ -62,7 +63,7 @@ func describeSuccessors(ctx context.Context, seen step.Snapshot) (lines []string
 			return append(lines, fmt.Sprintf("not checked: %s: %v", audit.GapLaunches, err))
 		}
 		lines = lists.Union(lines, lists.Map(check.Problems, func(problem string) string { return "warning: the step will stop, because the " + problem }))
-		lines = lists.Union(lines, lists.Map(check.NotChecked, func(what string) string { return "not checked for new machines: " + what }))
+		lines = lists.Union(lines, lists.Map(slices.Concat(check.Unread, check.NotChecked), func(what string) string { return "not checked for new machines: " + what }))
 	}
 	return lines
 }

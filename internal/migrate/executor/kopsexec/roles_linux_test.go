@@ -7,10 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	rbacv1 "k8s.io/api/rbac/v1"
-
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/observe/access"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
@@ -29,31 +26,18 @@ func (c *command) become(roles accesstest.Roles) {
 }
 
 func releasedRoles(t *testing.T) accesstest.Roles {
-	return accesstest.Parse(t, accesstest.Released, accesstest.Correction)
+	return accesstest.Parse(t, accesstest.Released)
 }
 
-// requiredRoles returns the printed roles without what they call optional.
-func requiredRoles(*testing.T) (all accesstest.Roles) {
-	for _, use := range (access.Job{Changes: true}).Uses() {
-		for _, r := range use.Rules {
-			role := rbacv1.Role{Rules: []rbacv1.PolicyRule{{Verbs: r.Verbs, APIGroups: []string{r.Group}, Resources: r.Resources, NonResourceURLs: r.Resources, ResourceNames: r.Names}}}
-			role.Namespace = r.Namespace
-			if use.Need != access.Optional {
-				all = append(all, role)
-			}
-		}
-	}
-	return all
-}
+func narrowRoles(t *testing.T) accesstest.Roles { return accesstest.Parse(t, accesstest.Narrow) }
 
 func TestARestrictedUserMigratesAndRollsBack(t *testing.T) {
 	for name, c := range map[string]struct {
 		newCommand func(*testing.T) *command
 		roles      func(*testing.T) accesstest.Roles
 	}{
-		"the roles of an earlier release":                {commandViaKops, releasedRoles},
-		"the roles of an earlier release with Terraform": {commandViaTerraform, releasedRoles},
-		"no optional permission":                         {commandViaKops, requiredRoles},
+		"the released roles":                {commandViaKops, releasedRoles},
+		"the released roles with Terraform": {commandViaTerraform, releasedRoles},
 	} {
 		t.Run(name, func(t *testing.T) {
 			checkMigrationAndRollback(t, func(t *testing.T) *command {
@@ -68,9 +52,9 @@ func TestARestrictedUserMigratesAndRollsBack(t *testing.T) {
 func TestAMissingPermissionRefusesAStartButNoRunThatHasBegun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := commandViaKops(t)
-		c.become(accesstest.Parse(t, accesstest.Released))
+		c.become(narrowRoles(t))
 		err := c.check(journal.Forward)
-		for _, text := range []string{"nothing was changed", "watch on nodes, pods", "optional, to tell why an evicted pod is missing", "muster iam operator-roles --changes"} {
+		for _, text := range []string{"nothing was changed", "watch on nodes, pods", "\n  to tell why an evicted pod is missing", "\n  to find the admission webhooks", "muster iam operator-roles --changes"} {
 			if !errors.As(err, new(*runner.InputError)) || !strings.Contains(err.Error(), text) {
 				t.Errorf("got %v, want %q", err, text)
 			}
@@ -78,10 +62,11 @@ func TestAMissingPermissionRefusesAStartButNoRunThatHasBegun(t *testing.T) {
 
 		c.become(nil)
 		c.until(journal.Forward, plan.StepRollControlPlane)
-		c.become(accesstest.Parse(t, accesstest.Released))
+		c.become(narrowRoles(t))
 		if err := c.check(journal.Back); err != nil || !strings.Contains(c.trace.String(), "a step may stop") {
 			t.Errorf("%v\n%s", err, c.trace)
 		}
+		c.wantEnd(journal.Back, runstate.EndedRolledBack, cluster.Gossip)
 	})
 }
 
@@ -101,7 +86,6 @@ func TestThePatchesOfDNSControllerAreTriedBeforeTheFirstStep(t *testing.T) {
 	})
 }
 
-// The roles of the earlier release can get the ConfigMap of the add-on, and the required ones cannot. Neither may list service accounts.
 func TestAnEditThatOneUserCouldSeeIsNotUndoneByANarrowerOne(t *testing.T) {
 	const unknown, unseen = "it is unknown whether that would undo an edit of an add-on", "that you were not shown"
 	type turn struct {
@@ -111,11 +95,8 @@ func TestAnEditThatOneUserCouldSeeIsNotUndoneByANarrowerOne(t *testing.T) {
 	admin := func(*testing.T) accesstest.Roles { return nil }
 
 	for name, turns := range map[string][]turn{
-		"begun by an administrator":   {{admin, unseen}, {releasedRoles, unknown}, {admin, unseen}},
-		"begun by a restricted user":  {{releasedRoles, unseen}, {requiredRoles, unknown}, {releasedRoles, unseen}},
-		"stopped for a wider user":    {{requiredRoles, "paused"}, {releasedRoles, unseen}, {requiredRoles, unknown}, {releasedRoles, unseen}},
-		"stopped for an admin":        {{requiredRoles, "paused"}, {admin, unseen}, {requiredRoles, unknown}, {admin, unseen}},
-		"continued before it is seen": {{releasedRoles, "paused"}, {requiredRoles, unknown}, {releasedRoles, unseen}},
+		"begun by an administrator":   {{admin, unseen}, {narrowRoles, unknown}, {admin, unseen}},
+		"continued before it is seen": {{releasedRoles, "paused"}, {narrowRoles, unknown}, {releasedRoles, unseen}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -156,7 +137,7 @@ func (c *command) setPaused(paused bool) {
 	}
 }
 
-// The fake cloud does not tell that setting, as AWS does not with the policy of an earlier release.
+// The fake cloud does not tell that setting, so balancer.json lacks it.
 func TestARollbackSaysThatItCannotRestoreCrossZoneLoadBalancing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := commandViaKops(t)

@@ -61,11 +61,12 @@ func (s *setup) hasTaintedNode() bool {
 type launchChecker struct {
 	cloud.Provider
 	problems []string
+	unread   []string
 	err      error
 }
 
 func (c *launchChecker) CheckLaunch(context.Context, cloud.Launch) (cloud.LaunchCheck, error) {
-	return cloud.LaunchCheck{Problems: c.problems}, c.err
+	return cloud.LaunchCheck{Problems: c.problems, Unread: c.unread}, c.err
 }
 
 func TestOutsideAWSNoMachineIsDeletedIfItsSuccessorIsInDoubt(t *testing.T) {
@@ -74,6 +75,7 @@ func TestOutsideAWSNoMachineIsDeletedIfItsSuccessorIsInDoubt(t *testing.T) {
 			s.edit("config", "\nspec:\n", "\nspec:\n  updatePolicy: external\n")
 		},
 		"could not be created: no quota": func(_ *elsewhere, c *launchChecker) { c.problems = []string{"no quota"} },
+		"can be created: image: denied":  func(_ *elsewhere, c *launchChecker) { c.unread = []string{"image: denied"} },
 		"unknown whether its successor":  func(_ *elsewhere, c *launchChecker) { c.err = cloud.ErrTransient },
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -104,10 +104,41 @@ func TestNoControlPlaneNodeIsTerminatedIfItsSuccessorCannotBoot(t *testing.T) {
 		wantStop(spyOn(func(string, string) { restore = s.removeObject("manifests/etcd/main-control-plane-a.yaml") }), "main-control-plane-a.yaml")
 		restore()
 
-		// The operator policy of earlier releases lacks ec2:DescribeImages.
-		progress := s.wantDone(f, withImage(cloud.Image{}, fmt.Errorf("ec2:DescribeImages: %w", cloud.ErrDenied)))
-		if n := strings.Count(progress.String(), "whether the AMI still exists: ec2:DescribeImages"); n != 1 {
-			t.Errorf("the denied call was named %d times, want once:\n%s", n, progress)
-		}
+		s.wantDone(f, nil)
 	})
+}
+
+func TestNoControlPlaneNodeIsTerminatedIfItsSuccessorCannotBeChecked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := slowSetup(t, 1)
+		f := s.runToEndOf(plan.StepUpdateControlPlane)
+		before := running(s.group("control-plane-a"))
+
+		for reason, change := range map[string]func(*kopsexec.Config){
+			"ec2:DescribeImages: denied; " + cloud.OperatorPolicyAdvice: withImage(cloud.Image{}, fmt.Errorf("ec2:DescribeImages: %w", cloud.ErrDenied)),
+			"first give this image to a group of workers":               withImage(cloud.Image{Name: "golden-7"}, nil),
+			"permissions: ": withUnreadRoles,
+		} {
+			s.wantStopWithoutLoss(f, change, "it is unknown whether a new instance of control-plane-a could boot", reason)
+			if now := running(s.group("control-plane-a")); !slices.Equal(now, before) {
+				t.Fatalf("%s: the control plane was %v and is %v", reason, before, now)
+			}
+		}
+
+		// The name of an image tells nothing, but the nodes run it.
+		s.wantDone(f, func(c *kopsexec.Config) {
+			c.Provider = editedProvider{c.Provider, func(o *cloud.Observation) {
+				for _, g := range o.Groups {
+					for i := range g.Instances {
+						g.Instances[i].Image = "ami-1"
+					}
+				}
+			}}
+			withImage(cloud.Image{Name: "golden-7"}, nil)(c)
+		})
+	})
+}
+
+func withUnreadRoles(c *kopsexec.Config) {
+	c.Provider = editedProvider{c.Provider, func(o *cloud.Observation) { o.Roles = nil }}
 }

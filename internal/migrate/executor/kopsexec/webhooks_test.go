@@ -97,11 +97,11 @@ func TestBothExecutorsWarnOfAWebhookAndLetARollbackEnd(t *testing.T) {
 	})
 }
 
-func TestARunGoesOnIfItMayNotListWebhooks(t *testing.T) {
+func TestNoControlPlaneNodeIsReplacedIfTheWebhooksMayNotBeListed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newQuorumSetup(t, 1)
 		s.kube.Mux.HandleFunc(webhookAPI, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
 
-		s.want(journal.Forward, runstate.EndedStopped, farEnough, "not checked: admission webhooks")
+		s.want(journal.Forward, runstate.EndedStopped, "it is unknown whether an admission webhook would block its successor", "muster iam operator-roles")
 	})
 }

@@ -2,10 +2,8 @@ package kopsupdate
 
 import (
 	"context"
-	"errors"
 	"slices"
 
-	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
 	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/change/shown"
@@ -15,7 +13,7 @@ import (
 // addonStop is the record of a run that began without a whole check of the add-ons, and has stopped for an edit of one.
 type addonStop struct {
 	Stopped bool `json:"stopped"`
-	// Reads are the requests that were allowed to the users who were shown the edits. It is empty if one of them could read everything.
+	// Reads is not empty in the record of a user who could not read all add-ons either. Such a record binds nobody.
 	Reads []string `json:"reads,omitempty"`
 }
 
@@ -26,8 +24,8 @@ func storedAddonStop(env *step.Env) step.Record {
 // maySkipAddons reports whether the update may go on with only those objects of the add-ons that could be read. cause is why the others
 // could not.
 //
-// A rollback may, if the API is down or the user lacks a permission. A migration may only if its user can read all that was read when it
-// began, and whenever it has stopped for an edit. Otherwise a user with a narrower role would undo an edit that another was to be shown.
+// A rollback may, if the API is down or the user lacks a permission. A migration may leave out only the operator's own objects, and only
+// if no user of the run could read them. Otherwise a user with a narrower role would undo an edit that another was to be shown.
 func (u Update) maySkipAddons(ctx context.Context, cause error) bool {
 	if !liveaddons.IsDenied(cause) {
 		return u.IsUrgent(ctx)
@@ -37,44 +35,24 @@ func (u Update) maySkipAddons(ctx context.Context, cause error) bool {
 	}
 
 	record, err := readRecord(ctx, u.Env)
-	if err != nil || hasCheckedAddons(record) {
-		return false
-	}
-	if record != nil && len(record.AddonReads) > 0 && !readsAtLeast(cause, record.AddonReads) {
+	if err != nil || hasCheckedAddons(record) || !liveaddons.LacksOnlyOwnObjects(cause) {
 		return false
 	}
 
 	var stop addonStop
-	if err := u.Env.ReadJSON(ctx, storedAddonStop(u.Env), &stop); err != nil {
-		return false
-	}
-	return !stop.Stopped || len(stop.Reads) > 0 && readsAtLeast(cause, stop.Reads)
-}
+	err = u.Env.ReadJSON(ctx, storedAddonStop(u.Env), &stop)
 
-// readsAtLeast reports whether a user who cannot read all add-ons, for a cause, is still allowed some requests.
-func readsAtLeast(cause error, allowed []string) bool {
-	partial, isPartial := errors.AsType[*liveaddons.PartialError](cause)
-	return isPartial && partial.ReadsAtLeast(allowed)
+	return err == nil && (!stop.Stopped || len(stop.Reads) > 0)
 }
 
 // rememberStopForAddon records that the run stops for an edit of an add-on, if one of some changes is that.
 func (p Previewed) rememberStopForAddon(ctx context.Context, record *shown.Record, changes []drift.Change) error {
 	isEditOfAddon := func(c drift.Change) bool { return c.AddonEdit != nil }
-	if hasCheckedAddons(record) || !slices.ContainsFunc(changes, isEditOfAddon) {
+	if hasCheckedAddons(record) || !p.reviewer.HasReadAllAddons() || !slices.ContainsFunc(changes, isEditOfAddon) {
 		return nil
 	}
 
-	var earlier addonStop
-	if err := p.Env.ReadJSON(ctx, storedAddonStop(p.Env), &earlier); err != nil {
-		return err
-	}
-
-	stop, reads := addonStop{Stopped: true}, p.reviewer.AddonReads()
-	hasReadEverything := len(reads) == 0 || earlier.Stopped && len(earlier.Reads) == 0
-	if !hasReadEverything {
-		stop.Reads = lists.Union(earlier.Reads, reads)
-	}
-	return p.Env.WriteJSON(ctx, storedAddonStop(p.Env), stop)
+	return p.Env.WriteJSON(ctx, storedAddonStop(p.Env), addonStop{Stopped: true})
 }
 
 func hasCheckedAddons(record *shown.Record) bool { return record != nil && record.HasCheckedAddons() }

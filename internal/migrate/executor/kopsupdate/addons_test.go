@@ -32,6 +32,8 @@ func TestWhoMayGoOnWithoutReadingTheAddons(t *testing.T) {
 		"that run after a stop for an edit":      {record: &shown.Record{}, hasStopped: true},
 		"a run that began with the check":        {record: &shown.Record{Addons: true}},
 		"a run of the first release that checks": {record: &shown.Record{Needed: []string{"LaunchTemplate"}}},
+		"a run that began with some add-ons":     {record: &shown.Record{Needed: []string{"LaunchTemplate"}, SomeAddons: true}, want: true},
+		"that run in its other stored form":      {record: &shown.Record{Needed: []string{"LaunchTemplate"}, AddonReads: []string{"/api/v1"}}, want: true},
 		"a rollback":                             {record: &shown.Record{Addons: true}, rollback: true, want: true},
 	} {
 		config := step.Config{Store: new(mem.Store), Run: "run"}
@@ -51,25 +53,14 @@ func TestWhoMayGoOnWithoutReadingTheAddons(t *testing.T) {
 			}
 		}
 
-		if got := u.maySkipAddons(t.Context(), &kube.StatusError{Code: http.StatusForbidden}); got != c.want {
-			t.Errorf("%s: got %t, want %t", what, got, c.want)
+		denial := &kube.StatusError{Code: http.StatusForbidden}
+		if got := u.maySkipAddons(t.Context(), denial); got != c.rollback {
+			t.Errorf("%s, without a required permission: got %t", what, got)
 		}
-	}
-}
 
-func TestARunThatBeganWithSomeAddonsGoesOnWithTheSameOnes(t *testing.T) {
-	const configMaps, roles = "/api/v1/configmaps", "/apis/rbac.authorization.k8s.io/v1/roles"
-	config := step.Config{Store: new(mem.Store), Run: "run"}
-	config.Problem.Cluster = "lyra.k8s.local"
-	u := Update{Env: step.NewEnv(config)}
-	if err := Remember(t.Context(), u.Env, &shown.Record{Needed: []string{"LaunchTemplate"}, AddonReads: []string{configMaps}}); err != nil {
-		t.Fatal(err)
-	}
-
-	for denied, want := range map[string]bool{roles: true, configMaps: false} {
-		cause := errors.Join(&kube.StatusError{Code: http.StatusForbidden}, &liveaddons.PartialError{Denied: []string{denied}})
-		if got := u.maySkipAddons(t.Context(), cause); got != want {
-			t.Errorf("without %s: got %t, want %t", denied, got, want)
+		ofOwnObjects := errors.Join(denial, &liveaddons.PartialError{})
+		if got := u.maySkipAddons(t.Context(), ofOwnObjects); got != c.want {
+			t.Errorf("%s: got %t, want %t", what, got, c.want)
 		}
 	}
 }

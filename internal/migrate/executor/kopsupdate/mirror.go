@@ -29,7 +29,9 @@ func (p Previewed) pullNewImages(ctx context.Context, logf func(string)) error {
 			}
 		}
 	}
-	if err := bootprobe.PullOnControlPlane(ctx, p.Env, p.seen, images, "the new add-ons", logf); err != nil {
+
+	pull := bootprobe.Pull{Images: images, Owner: "the new add-ons"}
+	if err := pull.OnControlPlane(ctx, p.Env, p.seen, logf); err != nil {
 		return fmt.Errorf("nothing was updated, because %w; copy the images of kOps %s to the registry: %s", err, p.Kops.Version, audit.CopyAssets(p.Env.ShellWith(p.Kops)))
 	}
 	return nil

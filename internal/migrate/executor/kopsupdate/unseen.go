@@ -34,7 +34,7 @@ func Remember(ctx context.Context, env *step.Env, r *shown.Record) error {
 	return env.WriteJSON(ctx, stored(env), r)
 }
 
-// readRecord returns nil for a run that began without previews, as those of earlier releases did.
+// readRecord returns nil for a run that began without previews.
 func readRecord(ctx context.Context, env *step.Env) (r *shown.Record, err error) {
 	err = env.ReadJSON(ctx, stored(env), &r)
 	return r, err

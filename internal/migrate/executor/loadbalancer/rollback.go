@@ -102,7 +102,7 @@ func (b balancer) unexpose(_ context.Context, w step.Snapshot, s plan.Planned) (
 		if err == nil {
 			err = b.env.Infrastructure.Unexpose(ctx, want, before)
 		}
-		if err == nil && before.CrossZone == nil { // as when the run began with the policy of an earlier release
+		if err == nil && before.CrossZone == nil { // balancer.json need not have it
 			logf("cross-zone load balancing of " + lb.Name + " is left as it is, because the run has no record of its earlier setting")
 		}
 
@@ -135,7 +135,7 @@ func (b balancer) removal(w step.Snapshot, s plan.Planned, id, what string, remo
 	}}}
 }
 
-// leaveIfDenied lets a rollback end with the permissions that earlier releases needed. left describes what it then leaves behind.
+// leaveIfDenied lets a rollback end although it lacks a permission. left describes what it then leaves behind.
 func (b balancer) leaveIfDenied(err error, left string, logf func(string)) error {
 	if !errors.Is(err, cloud.ErrDenied) {
 		return err

@@ -94,7 +94,7 @@ func (c Cluster) guardEtcd(ctx context.Context, s plan.Planned, logf func(string
 	case replaces:
 		problem, err = etcd.SuccessorProblem(ctx, lists.Map(c.Spec.GroupsOf(cluster.RoleControlPlane), func(g cluster.Group) string { return g.Name }))
 		if problem == "" && err == nil {
-			problem, err = c.etcdDataProblem(ctx)
+			problem, err = c.etcdDataProblem(ctx, s)
 		}
 	case s.ID.Restores() != "":
 		problem, err = etcd.RestoreProblem(ctx, c.OldKopsVersion)
@@ -106,12 +106,12 @@ func (c Cluster) guardEtcd(ctx context.Context, s plan.Planned, logf func(string
 }
 
 // etcdDataProblem says why a new control-plane node could get other data for etcd. The operator may be replacing one already.
-func (c Cluster) etcdDataProblem(ctx context.Context) (string, error) {
+func (c Cluster) etcdDataProblem(ctx context.Context, s plan.Planned) (string, error) {
 	seen, err := c.read(ctx)
 	if err != nil {
 		return "", err
 	}
-	return etcdguard.DataProblem(ctx, seen, false)
+	return etcdguard.DataProblem(ctx, seen, false, s.Reverts)
 }
 
 // advise returns what the operator should know before a step.

@@ -105,12 +105,11 @@ func (k kopsDelete) checkSuccessor(ctx context.Context, id string, log func(stri
 		return fmt.Errorf("%s was not deleted, because it is unknown whether its successor can be created: %w", id, err)
 	case len(check.Problems) > 0:
 		return fmt.Errorf("%s of %s was not deleted, because its successor could not be created: %s; see: muster explain MU708", id, g.Name, strings.Join(check.Problems, "; "))
+	case len(check.Unread) > 0 && !k.step.Reverts:
+		return fmt.Errorf("%s was not deleted, because it is unknown whether its successor can be created: %s", id, strings.Join(check.Unread, "; "))
 	}
-	for _, what := range check.NotChecked {
-		if _, logged := k.notChecked.LoadOrStore(what, true); !logged {
-			log("not checked for new machines: " + what)
-		}
-	}
+
+	k.logNotChecked(log, "new machines", slices.Concat(check.Unread, check.NotChecked))
 	return nil
 }
 

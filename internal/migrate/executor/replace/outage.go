@@ -128,7 +128,7 @@ func (c *downControlPlane) Terminate(ctx context.Context, id, reason string) err
 func (c *downControlPlane) knownDataProblem(ctx context.Context) (problem string) {
 	w, err := c.env.ObserveCloud(ctx)
 	if err == nil {
-		problem, err = etcdguard.DataProblem(ctx, w.Cluster, false)
+		problem, err = etcdguard.DataProblem(ctx, w.Cluster, false, false)
 	}
 	if err != nil {
 		c.sup.Log("not checked: which data a new control-plane node would get: " + humanize.Line(err.Error()))

@@ -15,7 +15,8 @@ import (
 )
 
 // successorProblem says why the next instance of a control-plane group that is still to be replaced could not boot or could get
-// other data for etcd, or why its boot files could not be checked; empty otherwise.
+// other data for etcd, or why its boot files could not be listed; empty otherwise. If another check cannot be made, a migration gets an
+// error. A rollback has to end, and only logs that.
 //
 // It is part of every snapshot, and so also of the one after the drain that a termination requires.
 func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory, rolled []roll.Group) (string, error) {
@@ -37,7 +38,7 @@ func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory, roll
 	case problem != "":
 		return "no control-plane node is terminated, because " + problem, nil
 	}
-	switch problem, err := etcdguard.DataProblem(ctx, inv.Cluster, isControlPlaneWhole(rolled)); {
+	switch problem, err := etcdguard.DataProblem(ctx, inv.Cluster, isControlPlaneWhole(rolled), c.step.Reverts); {
 	case err != nil:
 		return "", fmt.Errorf("check which data a new control-plane node would get: %w", err)
 	case problem != "":
@@ -52,13 +53,26 @@ func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory, roll
 			return fmt.Sprintf("cannot verify that the state store has the files that a new instance of %s reads at boot, so no control-plane node is terminated: %s; "+
 				"you need permission to list the cluster's folder in the state store (s3:ListBucket on AWS)", g.Name, s.Unreadable), nil
 		}
-		for _, what := range s.NotChecked {
-			if _, logged := c.notChecked.LoadOrStore(what, true); !logged {
-				c.sup.Log("not checked for new control-plane nodes: " + what)
-			}
+		if len(s.NotChecked) > 0 && !c.step.Reverts { // which is an error, since the next observation may settle it
+			return "", fmt.Errorf("it is unknown whether a new instance of %s could boot: %s", g.Name, strings.Join(s.NotChecked, "; "))
 		}
+
+		for _, url := range s.Elsewhere {
+			s.NotChecked = append(s.NotChecked, "whether "+url+" exists: it is outside the cluster's folder of the state store")
+		}
+		c.logNotChecked(c.sup.Log, "new control-plane nodes", s.NotChecked)
 	}
 	return "", nil
+}
+
+// logNotChecked logs each thing that is unknown about a subject once.
+func (c *rollCluster) logNotChecked(log func(string), subject string, unknown []string) {
+	for _, what := range unknown {
+		_, wasLogged := c.notChecked.LoadOrStore(what, true)
+		if !wasLogged {
+			log("not checked for " + subject + ": " + what)
+		}
+	}
 }
 
 // isControlPlaneWhole reports whether the control plane has all its nodes, and each works and is in service. Only then must every volume
@@ -90,7 +104,9 @@ func (r *roller) pullBootImages(ctx context.Context) error {
 		}
 		images = lists.Union(images, needed)
 	}
-	if err := bootprobe.PullOnControlPlane(ctx, r.env, w, images, "a new control-plane node", r.run.Log); err != nil {
+
+	pull := bootprobe.Pull{Images: images, Owner: "a new control-plane node", IsStrict: !r.run.Step.Reverts}
+	if err := pull.OnControlPlane(ctx, r.env, w, r.run.Log); err != nil {
 		return fmt.Errorf("%w; no control-plane node was terminated", err)
 	}
 	return nil

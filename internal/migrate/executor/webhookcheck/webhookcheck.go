@@ -13,35 +13,41 @@ import (
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/access"
 	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
 
-const notChecked = "not checked: " + audit.GapWebhooks + ": "
+const (
+	notChecked = "not checked: " + audit.GapWebhooks + ": "
+	unknown    = "no control-plane node is terminated, because it is unknown whether an admission webhook would block its successor: %w"
+)
 
-// Require returns an error, with the fix, if a webhook would keep the new control plane of a step from working. It never stops a rollback,
-// which has to end. What cannot be read is only logged, since a run with printed commands needs no access to the API.
+// Require returns an error, with the fix, if a webhook would keep the new control plane of a step from working, or if that is unknown. It
+// never stops a rollback, which has to end, or a run that cannot reach the API: that run may be what brings it back, or only print commands.
 func Require(ctx context.Context, env *step.Env, s plan.Planned, logf func(string)) error {
 	if s.Reverts {
 		return nil
 	}
 
-	var result workloads.Webhooks
+	var found []audit.Webhook
 	err := retry.Read(ctx, 0, func() (err error) {
-		result, err = read(ctx, env, s)
+		found, err = read(ctx, env, s)
 		return err
 	})
-	if err != nil {
+	switch {
+	case err != nil && env.IsAPIDown(ctx):
 		logf(notChecked + humanize.Line(err.Error()))
 		return ctx.Err()
-	}
-	if result.Skipped != "" {
-		logf(notChecked + result.Skipped)
+	case workloads.IsDenied(err):
+		return retry.Permanent(fmt.Errorf(unknown+"; %s", err, access.Advice))
+	case err != nil:
+		return fmt.Errorf(unknown, err)
 	}
 
 	var blockers []error
-	for _, w := range result.Found {
+	for _, w := range found {
 		if w.BlocksControlPlane {
 			blockers = append(blockers, errors.New(describe(w, env)))
 		}
@@ -52,21 +58,18 @@ func Require(ctx context.Context, env *step.Env, s plan.Planned, logf func(strin
 
 // Advise returns the warnings about webhooks for the approval of a step, or for the start of a rollback.
 func Advise(ctx context.Context, env *step.Env, s plan.Planned) (lines []string) {
-	result, err := read(ctx, env, s)
+	found, err := read(ctx, env, s)
 	if err != nil {
 		return []string{notChecked + humanize.Line(err.Error())}
 	}
 
-	for _, w := range result.Found {
+	for _, w := range found {
 		switch {
 		case w.BlocksControlPlane && !s.Reverts:
 			lines = append(lines, "warning: the step will stop, because "+describe(w, env))
 		case w.ThreatensControlPlane:
 			lines = append(lines, "warning: "+describe(w, env))
 		}
-	}
-	if result.Skipped != "" {
-		lines = append(lines, notChecked+result.Skipped)
 	}
 
 	return lines
@@ -76,12 +79,12 @@ func describe(w audit.Webhook, env *step.Env) string {
 	return fmt.Sprintf("%s (%s); %s", w, w.ID(), w.Fix(env.Shell))
 }
 
-func read(ctx context.Context, env *step.Env, s plan.Planned) (workloads.Webhooks, error) {
+func read(ctx context.Context, env *step.Env, s plan.Planned) ([]audit.Webhook, error) {
 	if env.Kube == nil || s.ID.Replaces() != cluster.RoleControlPlane {
-		return workloads.Webhooks{}, nil
+		return nil, nil
 	}
 	if s.Reverts && env.IsAPIDown(ctx) {
-		return workloads.Webhooks{}, nil
+		return nil, nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, observe.InspectTimeout)

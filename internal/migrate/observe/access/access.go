@@ -48,10 +48,9 @@ func (j Job) Command(user string) shell.Line {
 // A Need says which runs are refused without a permission.
 type Need int
 
-// The needs. A permission that the manual of an earlier release does not list must be optional, unless it protects etcd's data or a
-// volume: scripts keep their roles.
+// The needs. A new permission must be optional, so that the roles which operators have applied keep working.
 const (
-	// Optional permissions refuse no run. Muster leaves out a check without them, or needs them only for some clusters.
+	// Optional permissions refuse no run. Without one, Muster says what it cannot check, and goes on.
 	Optional Need = iota
 	// ToStart refuses a migration before its first step. A run that has begun must be able to end.
 	ToStart

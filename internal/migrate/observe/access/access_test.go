@@ -77,22 +77,45 @@ func TestADryRunMayListEachKindThatKopsPrunes(t *testing.T) {
 	}
 }
 
-func TestTheRolesOfAnEarlierReleaseLackOnlyTheRulesOfDNSController(t *testing.T) {
+func TestExactlyThePermissionsOfTheReleasedRolesAreRequired(t *testing.T) {
+	if m := review(t, migration, accesstest.Released); m.Lacks(ToStart) {
+		t.Errorf("the released roles lack:%s", m.Only(ToStart))
+	}
+
+	var required []Use
+	for _, u := range migration.Uses() {
+		if u.Need != Optional {
+			required = append(required, u)
+		}
+	}
+	requiredRoles := accesstest.Parse(t, role{"required", ""}.manifest(required), role{"required", kubeSystem}.manifest(required))
+
+	for _, released := range accesstest.Parse(t, accesstest.Released) {
+		for _, r := range released.Rules {
+			rule := Rule{Verbs: r.Verbs, Group: strings.Join(r.APIGroups, ""), Namespace: released.Namespace, Names: r.ResourceNames}
+			rule.Resources = slices.Concat(r.Resources, r.NonResourceURLs)
+			for _, a := range rule.Requests() {
+				if !requiredRoles.Allows(a) {
+					t.Errorf("%+v is optional", a)
+				}
+			}
+		}
+	}
+}
+
+func TestWhoMayEscalateNeedsNotTheRulesOfDNSController(t *testing.T) {
 	const want = `
-  to label dns-controller's ClusterRole, which only a user with that role's permissions may do: ` +
-		`get, list, watch on endpoints, ingress, ingresses.networking.k8s.io; watch on nodes, pods; get, watch on services
-  To print the roles that allow this, run: muster iam operator-roles --changes --user 'Ada L'`
-	if got := review(t, migration, accesstest.Released).Only(ToStart).String(); got != want {
-		t.Errorf("got %s\nwant %s", got, want)
+  to label dns-controller's ClusterRole, which only a user with that role's permissions may do: `
+	const command = "\n  To print the roles that allow this, run: muster iam operator-roles --changes --user 'Ada L'"
+	if got := review(t, migration, accesstest.Narrow).String(); !strings.Contains(got, want) || !strings.HasSuffix(got, command) {
+		t.Errorf("got %s\nwant %s, and the command", got, want)
 	}
 
 	const escalation = `kind: ClusterRole
 rules: [{apiGroups: [rbac.authorization.k8s.io], resources: [clusterroles], resourceNames: ["kops:dns-controller"], verbs: [escalate, bind]}]
 `
-	for _, addition := range []string{accesstest.Correction, escalation} {
-		if m := review(t, migration, accesstest.Released, addition); m.Lacks(ToStart) || !m.Lacks(Optional) {
-			t.Errorf("with %s, it lacks:%s", addition, m)
-		}
+	if got := review(t, migration, accesstest.Narrow, escalation).String(); strings.Contains(got, want) {
+		t.Errorf("with escalate and bind, it lacks:%s", got)
 	}
 }
 

@@ -47,7 +47,7 @@ func (j Job) reads() []Use {
 			// The API server counts a Namespace as an object in itself, so a Role can allow this.
 			allow("get", core, "namespaces").in(kubeSystem).named(kubeSystem),
 		}},
-		{Purpose: "find the ConfigMaps that depend on gossip or on a Classic Load Balancer", Rules: []Rule{
+		{Purpose: "find the ConfigMaps that depend on gossip or on a Classic Load Balancer", Need: ToStart, Rules: []Rule{
 			allow("get list", core, "configmaps"),
 		}},
 		{Purpose: "find the workloads that would stop a drain", Rules: []Rule{
@@ -56,13 +56,13 @@ func (j Job) reads() []Use {
 			allow("list", "batch", "cronjobs"),
 			allow("list", core, "persistentvolumeclaims"),
 		}},
-		{Purpose: "read the version of kops-controller", Rules: []Rule{
+		{Purpose: "read the version of kops-controller", Need: ToStart, Rules: []Rule{
 			allow("get", apps, "daemonsets").in(kubeSystem).named("kops-controller"),
 		}},
-		{Purpose: "read cloud-init's log through the kubelet", Rules: []Rule{
+		{Purpose: "read cloud-init's log through the kubelet", Need: ToStart, Rules: []Rule{
 			allow("get", core, "nodes/proxy"),
 		}},
-		{Purpose: "find the admission webhooks that would block a new control plane", Rules: []Rule{
+		{Purpose: "find the admission webhooks that would block a new control plane", Need: ToStart, Rules: []Rule{
 			allow("list", admission, "mutatingwebhookconfigurations validatingwebhookconfigurations"),
 			allow("list", core, "namespaces"),
 		}},
@@ -85,7 +85,7 @@ func (j Job) reads() []Use {
 func (j Job) addonReads() Use {
 	secrets := append([]string{"cilium-ipsec-keys"}, secretsOfAddons[j.Cloud]...)
 
-	return Use{Purpose: "find the edits of kOps's add-ons that an update would undo", Rules: []Rule{
+	return Use{Purpose: "find the edits of kOps's add-ons that an update would undo", Need: ToStart, Rules: []Rule{
 		allow("get list", core, "configmaps serviceaccounts services"),
 		allow("get list", apps, "daemonsets deployments statefulsets"),
 		allow("get list", policy, "poddisruptionbudgets"),
@@ -136,20 +136,20 @@ func (j Job) changes() []Use {
 		{Purpose: "wait for kOps's add-ons", Need: ToStart, Rules: []Rule{
 			allow("list", apps, "daemonsets deployments").in(kubeSystem),
 		}},
-		{Purpose: "stop an old pod that blocks the rollout of an add-on", Rules: []Rule{
+		{Purpose: "stop an old pod that blocks the rollout of an add-on", Need: ToStart, Rules: []Rule{
 			allow("list patch", apps, "replicasets").in(kubeSystem),
 		}},
-		{Purpose: "move dns-controller to a restored node in a rollback", Rules: []Rule{
+		{Purpose: "move dns-controller to a restored node in a rollback", Need: ToStart, Rules: []Rule{
 			allow("get patch", apps, "deployments").in(kubeSystem).named("dns-controller"),
 		}},
-		{Purpose: "forward ports through a proxy that allows only WebSockets", Rules: []Rule{
+		{Purpose: "forward ports through a proxy that allows only WebSockets", Need: ToStart, Rules: []Rule{
 			allow("get", core, "pods/portforward").in(kubeSystem),
 		}},
-		{Purpose: "measure the API's availability from workers, with --probe-image", Rules: []Rule{
+		{Purpose: "measure the API's availability from workers, with --probe-image", Need: ToStart, Rules: []Rule{
 			allow("deletecollection", core, "pods").in(kubeSystem),
 			allow("get", core, "pods/log").in(kubeSystem),
 		}},
-		{Purpose: "tell why an evicted pod is missing", Rules: []Rule{
+		{Purpose: "tell why an evicted pod is missing", Need: ToStart, Rules: []Rule{
 			allow("get", apps, "daemonsets deployments replicasets statefulsets"),
 			allow("get", "batch", "jobs"),
 			allow("get", core, "replicationcontrollers"),
@@ -165,11 +165,11 @@ func (j Job) changes() []Use {
 			allow("get", core, "configmaps persistentvolumeclaims"),
 			allow("get list", "batch", "cronjobs"),
 		}},
-		{Purpose: "put back a broken pod whose disruption budget refuses an eviction", Rules: []Rule{
+		{Purpose: "put back a broken pod whose disruption budget refuses an eviction", Need: ToStart, Rules: []Rule{
 			allow("delete", core, "pods"),
 		}},
 		// RBAC cannot allow a dry run alone, so this leaves out what is outside kube-system, and the roles.
-		{Purpose: "try the add-ons' next manifests in a server-side dry run, and make kept edits again", Rules: []Rule{
+		{Purpose: "try the add-ons' next manifests in a server-side dry run, and make kept edits again", Need: ToStart, Rules: []Rule{
 			allow("patch", core, "configmaps serviceaccounts services").in(kubeSystem),
 			allow("patch", apps, "daemonsets deployments statefulsets").in(kubeSystem),
 			allow("patch", policy, "poddisruptionbudgets").in(kubeSystem),

@@ -19,7 +19,7 @@ type Cluster struct {
 	Spec           *cluster.Cluster
 	Fields         kops.Spec
 	Configurations []Configuration
-	// Namespaces has the labels of the namespaces that could be read.
+	// Namespaces has the labels of each namespace.
 	Namespaces map[string]map[string]string
 	// Selectors has the selector of each Service that exists.
 	Selectors map[Service]map[string]string
@@ -46,9 +46,8 @@ type Pod struct {
 
 func (p Pod) workload() string { return p.Namespace + "/" + p.Workload }
 
-// Judge returns the webhooks that put a migration at risk, each with a fix that ends the risk in the same judgment. undecided are the
-// webhooks for which the labels of a namespace were missing.
-func Judge(c Cluster) (found []audit.Webhook, undecided []string) {
+// Judge returns the webhooks that put a migration at risk, each with a fix that ends the risk in the same judgment.
+func Judge(c Cluster) (found []audit.Webhook) {
 	j := judge{Cluster: c, needed: slices.Concat(controlPlaneRequests, networkRequests[c.Spec.Networking])}
 
 	var ofPods []request
@@ -65,16 +64,13 @@ func Judge(c Cluster) (found []audit.Webhook, undecided []string) {
 
 			m := newMatcher(w, c.Namespaces)
 			risks := j.risksOf(m)
-			if m.lacksLabels {
-				undecided = append(undecided, w.Name)
-			}
 			if len(risks) > 0 {
 				found = append(found, j.report(configuration, m, risks))
 			}
 		}
 	}
 
-	return found, undecided
+	return found
 }
 
 type judge struct {

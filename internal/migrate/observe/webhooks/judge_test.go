@@ -1,7 +1,6 @@
 package webhooks_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -166,24 +165,11 @@ func TestAWebhookBlocksOnlyIfTheDeadlockIsCertain(t *testing.T) {
 				tt.change(c)
 			}
 
-			found, _ := webhooks.Judge(*c)
+			found := webhooks.Judge(*c)
 			if got := summarize(found); got != tt.want {
 				t.Errorf("got %q, want %q\n%+v", got, tt.want, found)
 			}
 		})
-	}
-}
-
-func TestOnlyTheNameOfAnUnreadNamespaceIsKnown(t *testing.T) {
-	byLabel := ", namespaceSelector: {matchExpressions: [{key: skip, operator: DoesNotExist}]}"
-	for fields, want := range map[string]string{newPods + except("kube-system"): "1 found, 0 undecided", newPods + byLabel: "0 found, 1 undecided"} {
-		c := newCluster(t, fields)
-		c.Namespaces = nil
-
-		found, undecided := webhooks.Judge(*c)
-		if got := fmt.Sprintf("%d found, %d undecided", len(found), len(undecided)); got != want {
-			t.Errorf("%s: %s, want %s", fields, got, want)
-		}
 	}
 }
 
@@ -238,8 +224,8 @@ func TestCommonWebhooksAreNoRisk(t *testing.T) {
 				engine.Labels["linkerd.io/control-plane-component"] = "proxy-injector"
 			}
 
-			if found, undecided := webhooks.Judge(*c); len(found)+len(undecided) > 0 {
-				t.Errorf("%s with %s: %+v, %v", source, networking, found, undecided)
+			if found := webhooks.Judge(*c); len(found) > 0 {
+				t.Errorf("%s with %s: %+v", source, networking, found)
 			}
 		}
 	}

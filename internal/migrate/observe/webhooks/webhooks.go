@@ -126,8 +126,6 @@ type matcher struct {
 	isConditional bool
 
 	namespaceLabels map[string]map[string]string
-	// lacksLabels is set once a match has depended on the labels of a namespace that was not read.
-	lacksLabels bool
 }
 
 func newMatcher(w Webhook, namespaceLabels map[string]map[string]string) *matcher {
@@ -165,23 +163,7 @@ func (m *matcher) matching(requests []request) (matched []request) {
 	return matched
 }
 
-// selectsNamespace is false if the answer is unknown. Every namespace has its name as a label, which decides most selectors.
+// selectsNamespace adds the label with its name, which every namespace has.
 func (m *matcher) selectsNamespace(name string) bool {
-	known, wasRead := m.namespaceLabels[name]
-	set := labels.Merge(known, labels.Set{corev1.LabelMetadataName: name})
-
-	requirements, _ := m.namespaces.Requirements()
-	isUnknown := false
-	for _, r := range requirements {
-		switch {
-		case !wasRead && r.Key() != corev1.LabelMetadataName:
-			isUnknown = true
-		case !r.Matches(set):
-			return false
-		}
-	}
-
-	m.lacksLabels = m.lacksLabels || isUnknown
-
-	return !isUnknown
+	return m.namespaces.Matches(labels.Merge(m.namespaceLabels[name], labels.Set{corev1.LabelMetadataName: name}))
 }

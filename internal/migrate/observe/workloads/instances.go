@@ -53,10 +53,10 @@ func dropManagedSettings(ctx context.Context, c *observe.Cluster, api Getter) {
 	}
 }
 
-// noteUnreadClaims turns the settings that a controller may manage into warnings if the user lacks a permission, as one with the role of an
-// earlier release does. Any other failure leaves it unknown whether the migration can start.
+// noteUnreadClaims turns the settings that a controller may manage into warnings if the user lacks the permission, which is
+// optional. Any other failure leaves it unknown whether the migration can start.
 func noteUnreadClaims(c *observe.Cluster, reader claimReader, err error) {
-	if !isDenied(err) {
+	if !IsDenied(err) {
 		c.AddInspectionGap(reader.objects, humanize.Line(err.Error()))
 		return
 	}

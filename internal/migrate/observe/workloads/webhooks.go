@@ -3,7 +3,6 @@ package workloads
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,30 +11,22 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/observe/webhooks"
 )
 
-// Webhooks is the result of a check of the admission webhooks.
-type Webhooks struct {
-	Found []audit.Webhook
-	// Skipped says why some or all could not be checked with the kubeconfig's permissions; usually empty.
-	Skipped string
-}
-
 // ReadWebhooks checks the admission webhooks, and nothing else. It calls readSpec only if there is one that could be a risk.
-func ReadWebhooks(ctx context.Context, api Getter, readSpec func(context.Context) (*observe.Cluster, error)) (Webhooks, error) {
+func ReadWebhooks(ctx context.Context, api Getter, readSpec func(context.Context) (*observe.Cluster, error)) ([]audit.Webhook, error) {
 	x, err := readWebhookIndex(ctx, api)
 	if err != nil || len(x.Configurations) == 0 {
-		return Webhooks{Skipped: x.skipped}, err
+		return nil, err
 	}
 
 	stored, err := readSpec(ctx)
 	if err != nil {
-		return Webhooks{}, err
+		return nil, err
 	}
 
 	roles := map[string]cluster.Role{}
@@ -46,31 +37,24 @@ func ReadWebhooks(ctx context.Context, api Getter, readSpec func(context.Context
 		}
 	})
 	if err != nil {
-		return skipIfDenied(err)
+		return nil, err
 	}
 
 	budgets := budgetIndex{}
 	if err := eachObject(ctx, api, "/apis/policy/v1/poddisruptionbudgets", budgets.add); err != nil {
-		return skipIfDenied(err)
+		return nil, err
 	}
 
 	err = eachObject(ctx, api, "/api/v1/pods", func(p corev1.Pod) { x.recordPod(&p, roles[p.Spec.NodeName], budgets) })
 	if err != nil {
-		return skipIfDenied(err)
+		return nil, err
 	}
 
 	return x.judge(stored), nil
 }
 
-func skipIfDenied(err error) (Webhooks, error) {
-	if isDenied(err) {
-		return Webhooks{Skipped: humanize.Line(err.Error())}, nil
-	}
-
-	return Webhooks{}, err
-}
-
-func isDenied(err error) bool {
+// IsDenied reports whether a read has failed because the kubeconfig's user lacks a permission.
+func IsDenied(err error) bool {
 	refusal, ok := errors.AsType[*kube.StatusError](err)
 
 	return ok && refusal.Denied()
@@ -83,19 +67,12 @@ func isNotFound(err error) bool {
 }
 
 // webhookIndex collects what [webhooks.Judge] needs. It has only the configurations that could be a risk; without one it needs no pods.
-type webhookIndex struct {
-	webhooks.Cluster
-	skipped string
-}
+type webhookIndex struct{ webhooks.Cluster }
 
-// readWebhookIndex reads all but the pods. After an error or a denial, the index is empty.
+// readWebhookIndex reads all but the pods. After an error, the index is empty.
 func readWebhookIndex(ctx context.Context, api Getter) (*webhookIndex, error) {
 	x := &webhookIndex{}
-	err := x.read(ctx, api)
-	switch {
-	case isDenied(err):
-		return &webhookIndex{skipped: "the kubeconfig's user needs to list mutatingwebhookconfigurations, validatingwebhookconfigurations and services"}, nil
-	case err != nil:
+	if err := x.read(ctx, api); err != nil {
 		return &webhookIndex{}, err
 	}
 
@@ -128,27 +105,9 @@ func (x *webhookIndex) read(ctx context.Context, api Getter) error {
 		return err
 	}
 
-	return x.readNamespaces(ctx, api)
-}
-
-// readNamespaces makes do with kube-system if it may not list them.
-func (x *webhookIndex) readNamespaces(ctx context.Context, api Getter) error {
 	x.Namespaces = map[string]map[string]string{}
-	add := func(n metav1.PartialObjectMetadata) { x.Namespaces[n.Name] = n.Labels }
-	if err := eachObject(ctx, api, "/api/v1/namespaces", add); !isDenied(err) {
-		return err
-	}
 
-	var system metav1.PartialObjectMetadata
-	err := api.Get(ctx, "/api/v1/namespaces/"+metav1.NamespaceSystem, nil, maxPageBytes, &system)
-	switch {
-	case err == nil:
-		add(system)
-	case !isDenied(err):
-		return fmt.Errorf("get the namespace %s: %w", metav1.NamespaceSystem, err)
-	}
-
-	return nil
+	return eachObject(ctx, api, "/api/v1/namespaces", func(n metav1.PartialObjectMetadata) { x.Namespaces[n.Name] = n.Labels })
 }
 
 // recordPod records a pod. role is that of its node, or empty if the migration does not replace the node.
@@ -173,12 +132,8 @@ func (x *webhookIndex) recordPod(p *corev1.Pod, role cluster.Role, budgets budge
 }
 
 // judge is called after all pods are recorded.
-func (x *webhookIndex) judge(c *observe.Cluster) Webhooks {
+func (x *webhookIndex) judge(c *observe.Cluster) []audit.Webhook {
 	x.Spec, x.Fields = c.Spec, c.Features.Spec
-	found, undecided := webhooks.Judge(x.Cluster)
-	if len(undecided) > 0 {
-		x.skipped = "the kubeconfig's user needs to list namespaces, by whose labels " + undecided[0] + " selects pods"
-	}
 
-	return Webhooks{Found: found, Skipped: x.skipped}
+	return webhooks.Judge(x.Cluster)
 }

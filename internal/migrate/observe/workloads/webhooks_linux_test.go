@@ -101,12 +101,12 @@ func (a realAPI) awaitAdmitted(want string) {
 func (a realAPI) webhooks() []audit.Webhook {
 	a.Helper()
 	spec := &cluster.Cluster{Networking: "cilium", Groups: []cluster.Group{{Role: cluster.RoleControlPlane, MinSize: 1, MaxSize: 1}}}
-	result, err := workloads.ReadWebhooks(a.Context(), typed.Reader{Client: a.Typed}, func(context.Context) (*observe.Cluster, error) {
+	found, err := workloads.ReadWebhooks(a.Context(), typed.Reader{Client: a.Typed}, func(context.Context) (*observe.Cluster, error) {
 		return &observe.Cluster{Spec: spec}, nil
 	})
 	a.must(err)
 
-	return result.Found
+	return found
 }
 
 // paste has a shell read a printed kubectl patch, and sends the request that kubectl sends for it.

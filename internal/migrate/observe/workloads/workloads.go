@@ -89,9 +89,7 @@ func readIndexes(ctx context.Context, c *observe.Cluster, api API, o Options) (x
 		c.AddInspectionGap("PodDisruptionBudgets", humanize.Line(err.Error()))
 	}
 	x.hooks, err = readWebhookIndex(ctx, api)
-	if err != nil {
-		c.AddInspectionGap(audit.GapWebhooks, humanize.Line(err.Error()))
-	}
+	noteFailedRead(c, audit.GapWebhooks, err)
 
 	x.volumes = newVolumeIndex(x.nodes, x.groups, c.Cloud)
 	x.settings = newSettingIndex(x.nodes, x.groups, c.Features)
@@ -100,20 +98,20 @@ func readIndexes(ctx context.Context, c *observe.Cluster, api API, o Options) (x
 		return nil, err
 	}
 
-	judged := x.hooks.judge(c)
-	c.Inspection.Run.Webhooks = judged.Found
-	if judged.Skipped != "" {
-		c.AddSkippedCheck(audit.GapWebhooks, judged.Skipped)
-	}
-
-	err = eachObject(ctx, api, "/api/v1/persistentvolumes", x.volumes.add)
-	if isDenied(err) {
-		c.AddDeniedRead("PersistentVolumes", humanize.Line(err.Error())+"; allow the kubeconfig's user to list persistentvolumes; "+access.Advice)
-	} else if err != nil {
-		c.AddInspectionGap("PersistentVolumes", humanize.Line(err.Error()))
-	}
+	c.Inspection.Run.Webhooks = x.hooks.judge(c)
+	noteFailedRead(c, "PersistentVolumes", eachObject(ctx, api, "/api/v1/persistentvolumes", x.volumes.add))
 
 	return x, nil
+}
+
+// noteFailedRead records a read without which no migration starts, unless err is nil.
+func noteFailedRead(c *observe.Cluster, what string, err error) {
+	switch {
+	case IsDenied(err):
+		c.AddDeniedRead(what, humanize.Line(err.Error())+"; "+access.Advice)
+	case err != nil:
+		c.AddInspectionGap(what, humanize.Line(err.Error()))
+	}
 }
 
 func (x *indexes) recordPod(p *corev1.Pod) {
