@@ -135,7 +135,7 @@ func (l *Lab) canWorkersListInstances() bool {
 // restartPublishers restarts muster-peer on the control plane, so that it starts or stops publishing to kOps's gossip
 // in dns-controller's place. Without a publisher the records stay, and nobody corrects them.
 func (l *Lab) restartPublishers(ctx context.Context) error {
-	if !l.isLegacy() {
+	if !l.UsesKopsGossip() {
 		return nil
 	}
 	for _, n := range l.Layout().ControlPlane() {

@@ -52,7 +52,7 @@ func (l *Lab) createWorker(ctx context.Context, group, name string) (*machine, e
 	if !known {
 		return nil, fmt.Errorf("the lab has no worker instance group %q", group)
 	}
-	m := newMachine(node, filepath.Join(l.cfg.Dir, name), l.isLegacy())
+	m := newMachine(node, filepath.Join(l.cfg.Dir, name), l.UsesKopsGossip())
 	m.template = template
 	if err := os.RemoveAll(m.dir); err != nil { // of a removed machine of that name
 		return nil, err

@@ -205,7 +205,7 @@ func newLab(cfg Config) (*Lab, error) {
 	l.declared = l.layout.initialDeclared(cfg.Start)
 	l.declared.Lookup = l.declared.Lookup || len(cfg.LaunchedWith) > 0 // they have joined, whatever their role allows by now
 	for i, n := range l.layout.Nodes {
-		m := newMachine(n, filepath.Join(cfg.Dir, n.Name), l.isLegacy())
+		m := newMachine(n, filepath.Join(cfg.Dir, n.Name), l.UsesKopsGossip())
 		m.template = l.declared.Templates[n.Group]
 		if launchedWith := cfg.LaunchedWith[n.Group]; len(launchedWith) > 0 {
 			m.template = launchedWith[i%len(launchedWith)]
@@ -324,7 +324,7 @@ func (l *Lab) addNamespace(ctx context.Context, nodeName string, addr netip.Addr
 func (l *Lab) writeGossipSeeds() error {
 	var seeds []byte
 	for _, n := range l.Layout().ControlPlane() {
-		if l.isLegacy() {
+		if l.UsesKopsGossip() {
 			// As protokube gets them from the cloud: without ports.
 			seeds = fmt.Appendln(seeds, n.Addr)
 		} else {

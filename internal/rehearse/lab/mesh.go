@@ -70,8 +70,8 @@ var protokubePorts = map[cluster.GossipProtocol]uint16{cluster.ProtocolMesh: kop
 // splitOffset is added to the ports of peers that are split off.
 const splitOffset = 10000
 
-// isLegacy reports whether the lab's nodes use kOps's gossip protocols rather than Muster's own.
-func (l *Lab) isLegacy() bool { return l.cfg.Mesh != Native }
+// UsesKopsGossip reports whether the lab's nodes use kOps's gossip protocols rather than Muster's own.
+func (l *Lab) UsesKopsGossip() bool { return l.cfg.Mesh != Native }
 
 // meshProtocols returns the kOps gossip protocols that the lab's nodes run; secondary is empty if there is only one.
 func (l *Lab) meshProtocols() (primary, secondary cluster.GossipProtocol) {

@@ -58,7 +58,7 @@ func legacyLab(t *testing.T, o Mesh) *Lab {
 	}
 	l := &Lab{declared: Declared{Controller: true}, cfg: Config{Cluster: c, Mesh: o, Dir: t.TempDir()}, layout: layout, machines: make(map[string]*machine)}
 	for _, n := range layout.Nodes {
-		m := newMachine(n, filepath.Join(l.cfg.Dir, n.Name), l.isLegacy())
+		m := newMachine(n, filepath.Join(l.cfg.Dir, n.Name), l.UsesKopsGossip())
 		if err := os.MkdirAll(m.dir, 0o755); err != nil {
 			t.Fatal(err)
 		}

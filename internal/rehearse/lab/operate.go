@@ -301,7 +301,7 @@ func (l *Lab) SplitMesh(ctx context.Context, names ...string) (heal func(context
 		return errors.Join(errs...)
 	}
 	var key string
-	if l.isLegacy() {
+	if l.UsesKopsGossip() {
 		err = l.writeSplitSeeds(names)
 	} else {
 		key = newGossipKeyBase64()
@@ -325,7 +325,7 @@ func (l *Lab) SplitMesh(ctx context.Context, names ...string) (heal func(context
 
 // splitNode partitions a node from the gossip mesh: by giving it key, or in kOps's meshes by moving it to other ports.
 func (l *Lab) splitNode(ctx context.Context, m *machine, key string) (undoSplit func(context.Context) error, err error) {
-	if l.isLegacy() {
+	if l.UsesKopsGossip() {
 		setSplit := func(ctx context.Context, split bool) error {
 			m.mu.Lock()
 			m.split = split

@@ -65,7 +65,7 @@ func (l *Lab) controlPlaneComponents() []Component {
 	switch {
 	case l.cfg.Start == cluster.None:
 		return []Component{l.apiServer(), Agent}
-	case l.cfg.Start == cluster.Hybrid && l.isLegacy():
+	case l.cfg.Start == cluster.Hybrid && l.UsesKopsGossip():
 		return []Component{l.apiServer(), Peer, Agent} // a peer in protokube's place serves no workers
 	default:
 		return []Component{l.apiServer(), Peer}

@@ -30,7 +30,7 @@ type Status struct {
 	Faults   []string     `json:"faults"` // those injected so far
 	Nodes    []NodeStatus `json:"nodes"`
 	Balancer *Balancer    `json:"loadBalancer,omitempty"` // nil for a cluster without
-	// KopsGossip reports whether the mesh is kOps's, so that a leaf can write its records.
+	// KopsGossip reports whether the mesh is kOps's.
 	KopsGossip bool `json:"bridges"`
 	// Kops reports whether workers boot as kOps's do.
 	Kops bool `json:"kopsWorkers,omitempty"`

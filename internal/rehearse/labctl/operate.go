@@ -23,15 +23,13 @@ type Operation string
 
 // The operations. Those on a node take its name; AddWorker takes the name and the group of the new node.
 const (
-	ServeDiscovery   Operation = "serve-discovery"
-	ExposeDiscovery  Operation = "expose-discovery"
-	LeaveGossip      Operation = "leave-gossip"
-	JoinGossip       Operation = "join-gossip"
-	PublishBalancer  Operation = "publish-balancer"
-	WithdrawBalancer Operation = "withdraw-balancer"
-	AddWorker        Operation = "add-worker"
-	RemoveWorker     Operation = "remove-worker"
-	Reboot           Operation = "reboot"
+	ServeDiscovery  Operation = "serve-discovery"
+	ExposeDiscovery Operation = "expose-discovery"
+	LeaveGossip     Operation = "leave-gossip"
+	JoinGossip      Operation = "join-gossip"
+	AddWorker       Operation = "add-worker"
+	RemoveWorker    Operation = "remove-worker"
+	Reboot          Operation = "reboot"
 )
 
 // operationFunc returns the lab method for o, such as a reboot, bound to node and, for AddWorker, the instance group.
@@ -51,9 +49,7 @@ func (s *supervisor) operationFunc(o Operation, group, node string) (func(contex
 		return func(ctx context.Context) error { return do(ctx, node) }, nil
 	}
 	onCluster := map[Operation]func(context.Context) error{
-		ExposeDiscovery:  s.lab.ExposeDiscovery,
-		PublishBalancer:  s.lab.PublishBalancer,
-		WithdrawBalancer: s.lab.WithdrawBalancer,
+		ExposeDiscovery: s.lab.ExposeDiscovery,
 	}
 	if do, ok := onCluster[o]; ok {
 		return do, nil

@@ -43,7 +43,7 @@ func TestInvalidOperationsAreRefused(t *testing.T) {
 
 func TestEveryGateIsAvailableToClients(t *testing.T) {
 	for _, kind := range []labgate.Kind{
-		labgate.Healthy, labgate.ServesWorkers, labgate.LoadBalancerForwards, labgate.EndpointsVerified, labgate.TemporaryRecordPresent, labgate.TemporaryRecordAbsent, labgate.DaemonReady,
+		labgate.Healthy, labgate.ServesWorkers, labgate.LoadBalancerForwards, labgate.EndpointsVerified, labgate.DaemonReady,
 		labgate.OwnsHosts, labgate.ReachesAPI, labgate.AllReachAPI, labgate.NodeReady, labgate.NodeGone, labgate.NoGossip, labgate.GossipRuns, labgate.NoGossipOnNodes,
 	} {
 		gate, err := Client{Dir: t.TempDir()}.Gate("a.k8s.local", kind, "w")

@@ -137,13 +137,3 @@ func TestActionsNameMustersBinariesOnlyInAPlanForALab(t *testing.T) {
 		}
 	}
 }
-
-func TestALostTemporaryRecordIsPublishedAgain(t *testing.T) {
-	t.Parallel() // it waits for a gate
-	f := gossiping(t)
-	f.status.KopsGossip, f.fails = true, "bridged"
-	carry(t, executor(t, f), plan.StepPublish)
-	if n := strings.Count(strings.Join(f.requests, " "), "publish-balancer"); n != 2 {
-		t.Errorf("published %d times; want 2", n)
-	}
-}

@@ -9,10 +9,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
-	"github.com/muster-dev/muster/internal/rehearse/labgate"
 )
 
 // Actions observes the lab and returns the actions that remain to carry out plan step s on it.
@@ -26,8 +24,7 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 		plan.StepServe:     l.addServeWorkersActions,
 		plan.StepExpose:    func() { l.addExpose(); l.addCloudEffects(s) },
 		plan.StepProve:     l.addWorkerEndpointChecks,
-		plan.StepPublish:   func() { l.addTemporaryRecord(true) },
-		plan.StepWithdraw:  func() { l.addTemporaryRecord(false) },
+		plan.StepWithdraw:  func() { l.addDeclaration(s, func(d *lab.Declared) { d.TemporaryRecord = false }) },
 		plan.StepAddPolicy: func() { l.addPolicy(s) },
 		plan.StepRemovePolicy: func() {
 			l.addDeclaration(s, func(d *lab.Declared) { d.Policy, d.ControlPlaneRole.Policy = false, false })
@@ -147,45 +144,6 @@ func (l *actionBuilder) addWorkerEndpointChecks() {
 		})
 	}
 }
-
-// addTemporaryRecord adds the action that puts the load balancer into the gossip records, or removes it if up is false.
-// Muster's own mesh accepts writes from control-plane nodes only, so there the action just checks.
-func (l *actionBuilder) addTemporaryRecord(up bool) {
-	a := reconcile.Action{
-		ID: "publish", What: "add the load balancer to the gossip records", Do: l.publishBalancer,
-	}
-	if !up {
-		a = reconcile.Action{
-			ID: "withdraw", What: "remove the load balancer from the gossip records", Do: l.operationFunc(labctl.WithdrawBalancer, "", ""),
-		}
-	}
-	if l.declared.TemporaryRecord == up {
-		return
-	}
-	if !l.canPublishTemporaryRecord() {
-		a.What = "check that every worker can reach the API (this gossip protocol needs no temporary record)"
-		a.Do = func(ctx context.Context, _ func(string)) error {
-			return l.lab.Declare(ctx, func(d *lab.Declared) { d.TemporaryRecord = up })
-		}
-	}
-	l.add(a)
-}
-
-// publishBalancer publishes the load balancer, and once more if the record does not last: peers remove an address that
-// is slow to answer, and the lab's leaf does not stay to republish it.
-func (l *actionBuilder) publishBalancer(ctx context.Context, _ func(string)) error {
-	up, err := l.lab.Gate(l.Cluster, labgate.TemporaryRecordPresent, "")
-	if err != nil {
-		return err
-	}
-	up.Within /= 3
-	if err := l.lab.Operate(ctx, labctl.PublishBalancer, "", ""); err != nil || up.Await(ctx).Verdict == journal.Pass {
-		return err
-	}
-	return l.lab.Operate(ctx, labctl.PublishBalancer, "", "")
-}
-
-func (v view) canPublishTemporaryRecord() bool { return v.KopsGossip && v.Balancer != nil }
 
 // saveBefore saves a copy of the lab's simulated spec and cloud state in d.Before for a rollback, unless it has one.
 func saveBefore(d *lab.Declared) {

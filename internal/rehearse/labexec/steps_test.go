@@ -13,6 +13,7 @@ func TestEveryStepIsHandledOrRefusedByName(t *testing.T) {
 		plan.StepMakeBalancer, plan.StepHoldAddresses, plan.StepKeepDNSController, plan.StepReleaseDNSController,
 		plan.StepPreserveHosts, plan.StepUnpreserveHosts, plan.StepDropClassic, plan.StepRestoreClassic, plan.StepDetachBalancer,
 		plan.StepUpdateWorkersHeld, plan.StepUnexpose, // only a run via kOps has them
+		plan.StepPublish, // which the planner never chooses
 	}
 	e := executor(t, gossiping(t))
 	for _, id := range plan.StepIDs() {

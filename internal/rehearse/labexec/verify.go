@@ -63,14 +63,6 @@ func (l *actionBuilder) actionGates(id string) []gateRef {
 		return []gateRef{{kind: labgate.LoadBalancerForwards}}
 	case "prove":
 		return []gateRef{{labgate.EndpointsVerified, node}}
-	case "publish", "withdraw":
-		switch {
-		case !l.canPublishTemporaryRecord():
-			return nil
-		case verb == "publish":
-			return []gateRef{{kind: labgate.TemporaryRecordPresent}}
-		}
-		return []gateRef{{kind: labgate.TemporaryRecordAbsent}}
 	case "join":
 		up := labgate.DaemonReady
 		if l.Kops {

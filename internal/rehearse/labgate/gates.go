@@ -188,39 +188,6 @@ func (g gates) loadBalancerGate() reconcile.Gate {
 	}}
 }
 
-// temporaryRecordGate checks that every node that still gossips has the load balancer among the API's addresses; with
-// want unset, that none does.
-func (g gates) temporaryRecordGate(want bool) reconcile.Gate {
-	name := "the gossip record of the API includes the load balancer"
-	if !want {
-		name = "the gossip record of the API no longer includes the load balancer"
-	}
-	return reconcile.Gate{Name: name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		layout, asked := g.observer.Layout(), 0
-		for _, n := range layout.Nodes {
-			found, err := GossipOn(g.observer, n.Name)
-			if err != nil {
-				return unknown(err)
-			}
-			if !found.Any() {
-				continue
-			}
-			r, err := g.observer.Report(ctx, n.Name, lab.Peer)
-			if err != nil {
-				return unknown(err)
-			}
-			asked++
-			if reportsAPIAddr(r, layout.LoadBalancer) != want {
-				return fail("%s has not received the change yet", n.Name)
-			}
-		}
-		if asked == 0 && want {
-			return fail("no node runs gossip")
-		}
-		return pass("checked on %s with gossip", humanize.Count(asked, "node"))
-	}}
-}
-
 // reportsAPIAddr reports whether a node daemon's status lists addr for the API, on any port: kOps's records have none.
 func reportsAPIAddr(r status.Report, addr netip.Addr) bool {
 	return len(r.Services) > 0 && slices.ContainsFunc(r.Services[0].Serving, func(e endpoint.Endpoint) bool { return e.Addr.Addr() == addr })

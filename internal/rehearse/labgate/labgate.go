@@ -21,24 +21,22 @@ type Kind string
 
 // The kinds of gates.
 const (
-	Healthy                Kind = "healthy"       // every API server is ready and known to every control-plane node
-	ServesWorkers          Kind = "serves"        // a control-plane node serves workers
-	LoadBalancerForwards   Kind = "balanced"      // the worker-facing service answers on the load balancer
-	EndpointsVerified      Kind = "proven"        // every endpoint answers a worker
-	TemporaryRecordPresent Kind = "bridged"       // the gossip record includes the load balancer
-	TemporaryRecordAbsent  Kind = "unbridged"     // the gossip record no longer does
-	DaemonReady            Kind = "daemon-ready"  // a worker's daemon knows every control-plane node
-	Booted                 Kind = "booted"        // a kOps worker's kubelet runs
-	FloatingIPsRespond     Kind = "held"          // the API answers at every floating IP
-	NoGossipOnWorkers      Kind = "workers-quiet" // nothing gossips on any worker
-	OwnsHosts              Kind = "owns-hosts"    // a node's agent writes the hosts block
-	ReachesAPI             Kind = "ways-work"     // a worker calls the API on every path that it has
-	AllReachAPI            Kind = "all-work"      // every worker does
-	NodeReady              Kind = "node-ready"    // the API reports a worker's Node as ready
-	NodeGone               Kind = "node-gone"     // the API no longer does
-	NoGossip               Kind = "quiet"         // nothing gossips on a node
-	GossipRuns             Kind = "gossips"       // something does
-	NoGossipOnNodes        Kind = "all-quiet"     // nothing gossips on any node
+	Healthy              Kind = "healthy"       // every API server is ready and known to every control-plane node
+	ServesWorkers        Kind = "serves"        // a control-plane node serves workers
+	LoadBalancerForwards Kind = "balanced"      // the worker-facing service answers on the load balancer
+	EndpointsVerified    Kind = "proven"        // every endpoint answers a worker
+	DaemonReady          Kind = "daemon-ready"  // a worker's daemon knows every control-plane node
+	Booted               Kind = "booted"        // a kOps worker's kubelet runs
+	FloatingIPsRespond   Kind = "held"          // the API answers at every floating IP
+	NoGossipOnWorkers    Kind = "workers-quiet" // nothing gossips on any worker
+	OwnsHosts            Kind = "owns-hosts"    // a node's agent writes the hosts block
+	ReachesAPI           Kind = "ways-work"     // a worker calls the API on every path that it has
+	AllReachAPI          Kind = "all-work"      // every worker does
+	NodeReady            Kind = "node-ready"    // the API reports a worker's Node as ready
+	NodeGone             Kind = "node-gone"     // the API no longer does
+	NoGossip             Kind = "quiet"         // nothing gossips on a node
+	GossipRuns           Kind = "gossips"       // something does
+	NoGossipOnNodes      Kind = "all-quiet"     // nothing gossips on any node
 )
 
 // New returns a gate of a lab; node is empty for one about the cluster. Only its
@@ -65,14 +63,12 @@ func New(w Observer, cluster string, kind Kind, node string) (reconcile.Gate, er
 	}
 	if !ok {
 		one, ok = map[Kind]func() reconcile.Gate{
-			Healthy:                g.healthyGate,
-			LoadBalancerForwards:   g.loadBalancerGate,
-			TemporaryRecordPresent: func() reconcile.Gate { return g.temporaryRecordGate(true) },
-			TemporaryRecordAbsent:  func() reconcile.Gate { return g.temporaryRecordGate(false) },
-			AllReachAPI:            g.allReachAPIGate,
-			NoGossipOnNodes:        g.noGossipOnNodesGate,
-			NoGossipOnWorkers:      g.noGossipOnWorkersGate,
-			FloatingIPsRespond:     g.floatingIPsGate,
+			Healthy:              g.healthyGate,
+			LoadBalancerForwards: g.loadBalancerGate,
+			AllReachAPI:          g.allReachAPIGate,
+			NoGossipOnNodes:      g.noGossipOnNodesGate,
+			NoGossipOnWorkers:    g.noGossipOnWorkersGate,
+			FloatingIPsRespond:   g.floatingIPsGate,
 		}[kind]
 	}
 	if !ok {
