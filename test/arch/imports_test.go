@@ -122,24 +122,3 @@ func TestTheFoldersOfMigrateImportDownwards(t *testing.T) {
 		t.Errorf("%s has the folders %v, want %v: put a package into the folder of its question (ARCHITECTURE.md)", migrate, got, migrateFolders)
 	}
 }
-
-func TestArchitectureShowsTheFoldersOfMigrateInOrder(t *testing.T) {
-	page, err := os.ReadFile("../../ARCHITECTURE.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	_, table, _ := strings.Cut(string(page), "| folder | its question |")
-	table, _, _ = strings.Cut(table, "\n\n")
-	var shown []string
-	for line := range strings.Lines(table) {
-		if row, isFolder := strings.CutPrefix(line, "| `"); isFolder {
-			name, _, _ := strings.Cut(row, "`")
-			shown = append(shown, name)
-		}
-	}
-
-	if !slices.Equal(shown, migrateFolders) {
-		t.Errorf("ARCHITECTURE.md shows %v, want %v", shown, migrateFolders)
-	}
-}

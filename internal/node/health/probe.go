@@ -43,17 +43,17 @@ type probeConn struct {
 }
 
 // open connects to addr and performs the TLS handshake.
-func (p *prober) open(ctx context.Context, addr netip.AddrPort) (*probeConn, *probeError) {
+func (p *prober) open(ctx context.Context, addr netip.AddrPort) (*probeConn, *probeFailure) {
 	connecting, cancel := context.WithTimeout(ctx, p.connectTimeout)
 	defer cancel()
 	raw, err := p.dial(connecting, addr)
 	if err != nil {
-		return nil, &probeError{connect, err}
+		return nil, &probeFailure{connect, err}
 	}
 	conn := tls.Client(raw, p.tls)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		raw.Close()
-		return nil, &probeError{handshake, err}
+		return nil, &probeFailure{handshake, err}
 	}
 	budget := &io.LimitedReader{R: conn}
 	return &probeConn{raw: raw, tls: conn, budget: budget, reader: bufio.NewReader(budget)}, nil
@@ -93,7 +93,7 @@ func (p *prober) probe(ctx context.Context, addr netip.AddrPort, kept *probeConn
 	o := outcome{kept: kept != nil}
 	l := kept
 	if l == nil {
-		var f *probeError
+		var f *probeFailure
 		if l, f = p.open(ctx, addr); f != nil {
 			if f.stage == connect {
 				limit = min(limit, p.connectTimeout)
@@ -104,7 +104,7 @@ func (p *prober) probe(ctx context.Context, addr netip.AddrPort, kept *probeConn
 	status, rtt, reusable, err := l.get(ctx, p)
 	if err != nil {
 		l.close()
-		return o.classifyError(&probeError{p.path, err}, limit), nil, 0
+		return o.classifyError(&probeFailure{p.path, err}, limit), nil, 0
 	}
 	o.kind, o.reason = p.classifyStatus(status)
 	// The client's identity is fixed per connection: a new or renewed certificate needs a new connection.
@@ -145,18 +145,15 @@ const (
 	handshake = "tls handshake"
 )
 
-// probeError is a probe that failed: at which stage (connect, handshake or the path), and why.
-type probeError struct {
+// probeFailure is a probe that failed: at which stage (connect, handshake or the path), and why.
+type probeFailure struct {
 	stage string
 	err   error
 }
 
-func (f *probeError) Error() string { return f.stage + ": " + f.err.Error() }
-func (f *probeError) Unwrap() error { return f.err }
-
 // classifyError returns o with the kind and reason of a failed probe. Reasons contain nothing that differs from probe
 // to probe, so that a lasting error is logged once.
-func (o outcome) classifyError(f *probeError, limit time.Duration) outcome {
+func (o outcome) classifyError(f *probeFailure, limit time.Duration) outcome {
 	var verify *tls.CertificateVerificationError
 	if errors.As(f.err, &verify) {
 		o.kind, o.reason = wrongServer, humanize.Line("certificate: "+describeCertificateError(verify))
