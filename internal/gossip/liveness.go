@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // liveness tracks whether the published addresses answer.
@@ -45,14 +47,7 @@ func (g *liveness) setDown(down bool) (flipped bool) {
 
 // watch calls check once per checkInterval until ctx ends, and emits an event when the result changes.
 func (g *liveness) watch(ctx context.Context, check func(context.Context) error, events chan<- Event) error {
-	ticker := time.NewTicker(checkInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return nil
-		}
+	for range timing.Ticks(ctx, checkInterval) {
 		err := check(ctx)
 		if ctx.Err() != nil {
 			return nil
@@ -70,4 +65,6 @@ func (g *liveness) watch(ctx context.Context, check func(context.Context) error,
 			return nil
 		}
 	}
+
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -36,9 +37,7 @@ func stayJoined(ctx context.Context, side Connector, h MaintainOptions, report f
 		case first || joined || ctx.Err() != nil:
 			return err
 		default:
-			select {
-			case <-time.After(rejoinInterval):
-			case <-ctx.Done():
+			if timing.Sleep(ctx, rejoinInterval) != nil {
 				return ctx.Err()
 			}
 		}

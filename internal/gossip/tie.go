@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/notify"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // tieCheckDelays are the waits between checks for ties after a write, which may at first still be spreading. Versions
@@ -35,9 +36,7 @@ func (k *maintainer) runTieChecks(ctx context.Context) error {
 			return nil
 		}
 		for _, wait := range tieCheckDelays {
-			select {
-			case <-time.After(wait):
-			case <-ctx.Done():
+			if timing.Sleep(ctx, wait) != nil {
 				return nil
 			}
 			if k.alive.isUp() {

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // maxPolled bounds the peers that are polled for whether a write has arrived: each returns its whole state, and
@@ -139,9 +140,7 @@ func awaitArrival(ctx context.Context, s Connector, changes []Change, within tim
 		if len(a.Have) > 0 && len(a.Lack) == 0 {
 			return a, nil
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if timing.Sleep(ctx, wait) != nil {
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return a, fmt.Errorf("written to %s, but after %s only %s had the record (missing on: %s); check with muster gossip inspect",
 					s.Mesh, humanize.Duration(within), humanize.Count(len(a.Have), "peer"), textOrNothing(strings.Join(a.Lack, ", ")))

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // adoptInterval is how often the hosts file is polled for addresses to adopt: kOps writes it once, while the node
@@ -103,14 +104,7 @@ type hostsFallback struct {
 
 // run periodically tries new addresses from the hosts file while no known server is up, until ctx ends.
 func (h *hostsFallback) run(ctx context.Context) error {
-	tick := time.NewTicker(adoptInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for range timing.Ticks(ctx, adoptInterval) {
 		if h.view.AnyUp(h.service.Name) {
 			continue
 		}
@@ -118,6 +112,8 @@ func (h *hostsFallback) run(ctx context.Context) error {
 			return err
 		}
 	}
+
+	return nil
 }
 
 // tryNewAddresses verifies the addresses in the hosts block that are not known yet, at each port that the service's

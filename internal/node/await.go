@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/health"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // clientCertificate returns the callback that supplies the client certificate for a service's health checks. If the
@@ -106,14 +107,7 @@ func (n *Node) runHealthChecksWithCAReload(ctx context.Context, s *service) erro
 
 // awaitRootsChange returns when the CA file has different roots, or when ctx ends.
 func (n *Node) awaitRootsChange(ctx context.Context, s *service, roots *x509.CertPool) {
-	tick := time.NewTicker(caReloadInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range timing.Ticks(ctx, caReloadInterval) {
 		if now, err := n.loadHealthCheckConfig(s.cfg); err == nil && !now.Roots.Equal(roots) {
 			return
 		}

@@ -12,13 +12,13 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/connlimit"
 	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // serveDiscovery serves the worker-facing API: enrolment and the endpoint
@@ -70,10 +70,8 @@ func (n *Node) registerEnrollment(mux *http.ServeMux) bool {
 // become free.
 func (n *Node) retryRegisterEnrollment(ctx context.Context, mux *http.ServeMux) {
 	for {
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, identityPollInterval) != nil {
 			return
-		case <-time.After(identityPollInterval):
 		}
 		if n.registerEnrollment(mux) {
 			return

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/node/status"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // identityPollInterval is how often the node checks for new identity files, a new token or another pin.
@@ -105,10 +106,8 @@ func (n *Node) maintainIdentity(ctx context.Context) error {
 	g.Go(func() error {
 		for {
 			n.ensureIdentity(ctx)
-			select {
-			case <-ctx.Done():
+			if timing.Sleep(ctx, identityPollInterval) != nil {
 				return nil
-			case <-time.After(identityPollInterval):
 			}
 		}
 	})
@@ -123,10 +122,8 @@ func (n *Node) keepRenewed(ctx context.Context, creds *enrol.Credentials) error 
 		if err == nil {
 			return creds.RunRenewal(ctx, by)
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, identityPollInterval) != nil {
 			return nil
-		case <-time.After(identityPollInterval):
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/status"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // listeners are the sockets that a node opened at startup; nil where an address is in use. withSocket opens those
@@ -98,10 +99,8 @@ const listenRetryInterval = time.Second
 // only what is served on that port. note receives the error of each attempt, or nil.
 func withSocket(ctx context.Context, s socket, note func(part string, err error), use func(net.Listener) error) error {
 	for s.ln == nil {
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, listenRetryInterval) != nil {
 			return nil
-		case <-time.After(listenRetryInterval):
 		}
 		ln, err := s.open()
 		note(s.condition, err)

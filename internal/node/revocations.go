@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/enrol"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // exchangeInterval is the time between two exchanges of revocations, and the deadline of one.
@@ -30,9 +31,7 @@ func (n *Node) exchangeRevocations(ctx context.Context, r *enrol.Revocations, cr
 	transport := discovery.StreamTransport(creds.TLSClientConfig(enrol.ServerName(n.cfg.Cluster)))
 	transport.DisableKeepAlives = true // a connection would outlive the certificate that it was opened with
 	client := &http.Client{Transport: transport, Timeout: exchangeInterval}
-	tick := time.NewTicker(exchangeInterval)
-	defer tick.Stop()
-	for {
+	for range timing.NowAndTicks(ctx, exchangeInterval) {
 		var exchanges sync.WaitGroup
 		for _, peer := range n.revocationPeers() {
 			exchanges.Go(func() {
@@ -42,11 +41,6 @@ func (n *Node) exchangeRevocations(ctx context.Context, r *enrol.Revocations, cr
 			})
 		}
 		exchanges.Wait()
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -47,14 +48,7 @@ type verifyFunc func(ctx context.Context, servers []netip.AddrPort, found func(n
 
 // run periodically looks up servers in DNS SRV records while no known server is up, until ctx ends.
 func (f *srvFinder) run(ctx context.Context) error {
-	tick := time.NewTicker(srvAfter)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for range timing.Ticks(ctx, srvAfter) {
 		if f.view.AnyUp(f.service.Name) {
 			continue
 		}
@@ -62,6 +56,8 @@ func (f *srvFinder) run(ctx context.Context) error {
 			return err
 		}
 	}
+
+	return nil
 }
 
 // find queries DNS once and adds the servers that pass verification to the view.

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -49,17 +50,12 @@ func newLedger(c config.Config) *enrol.Ledger {
 // watchLedger reports in the status if the file of revoked certificates cannot be read, until ctx ends: revoked workers
 // may be served meanwhile, and no worker's certificate is renewed here.
 func (n *Node) watchLedger(ctx context.Context) error {
-	tick := time.NewTicker(revocationCheckInterval)
-	defer tick.Stop()
-	for {
+	for range timing.NowAndTicks(ctx, revocationCheckInterval) {
 		_, err := n.ledger.Revocations()
 		n.conditions.set("worker revocation and renewal on this node", err)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
 	}
+
+	return nil
 }
 
 // authorize calls serve for an authorized request, with a context that ends when the client's certificate expires or is

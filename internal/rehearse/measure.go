@@ -15,19 +15,13 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/stall"
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
 	"github.com/muster-dev/muster/internal/rehearse/labgate"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // reportProbeStats reports the probers' figures to Progress, twice a second.
 func (r *rehearsal) reportProbeStats(ctx context.Context) {
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			r.cfg.Progress.Watch(r.sumAPIProbeStats())
-		}
+	for range timing.Ticks(ctx, 500*time.Millisecond) {
+		r.cfg.Progress.Watch(r.sumAPIProbeStats())
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // allowedImports lists, for each binary and each folder of internal/, the other folders that it may import. All may import
-// humanize, kops, lists and shell. If two folders need each other, what they share belongs in a folder below both.
+// humanize, kops, lists, shell and timing. If two folders need each other, what they share belongs in a folder below both.
 var allowedImports = map[string][]string{
 	"cmd/muster":       {"cli"},
 	"cmd/muster-peer":  {"gossip"},
@@ -33,6 +33,7 @@ var allowedImports = map[string][]string{
 	"humanize": {},
 	"lists":    {},
 	"shell":    {},
+	"timing":   {},
 }
 
 // eachImport visits every import of one of Muster's packages by shipped source. It passes the paths of both packages from the
@@ -68,7 +69,7 @@ func TestFoldersImportDownwards(t *testing.T) {
 			from = folderBelow("internal", importer)
 		}
 		used[[2]string{from, to}] = true
-		if !slices.Contains(append([]string{from, "humanize", "kops", "lists", "shell"}, allowedImports[from]...), to) {
+		if !slices.Contains(append([]string{from, "humanize", "kops", "lists", "shell", "timing"}, allowedImports[from]...), to) {
 			t.Errorf("%s imports %s; %s may import %s", importer, imported, from, strings.Join(allowedImports[from], ", "))
 		}
 	})

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // jobFlags are those of --via kubernetes.
@@ -182,9 +183,7 @@ func (o *reconcileOptions) followJob(ctx context.Context, client *job.Client, jo
 		case is.Ready > 0:
 			ran = time.Now()
 		}
-		select {
-		case <-time.After(o.poll):
-		case <-ctx.Done():
+		if timing.Sleep(ctx, o.poll) != nil {
 			return is, ctx.Err()
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // The backoff after a conflict is random, up to a bound that doubles from minBackoff to maxBackoff.
@@ -34,9 +36,7 @@ func Update(ctx context.Context, s Store, key string, change func(old []byte) ([
 		if !errors.Is(err, ErrConflict) {
 			return Object{}, err
 		}
-		select {
-		case <-time.After(rand.N(backoff)):
-		case <-ctx.Done():
+		if timing.Sleep(ctx, rand.N(backoff)) != nil {
 			return Object{}, fmt.Errorf("%w, and %w", err, ctx.Err())
 		}
 	}

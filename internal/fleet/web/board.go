@@ -27,6 +27,7 @@ import (
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/shell"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -129,10 +130,8 @@ func (b *Board) whileWatched(ctx context.Context, do func(context.Context)) erro
 		if watched {
 			do(ctx)
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, pollInterval) != nil {
 			return ctx.Err()
-		case <-time.After(pollInterval):
 		}
 	}
 }

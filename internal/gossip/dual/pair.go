@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Mesh is this node's member of one gossip mesh. The nodes of packages weave and kopsmemberlist implement it.
@@ -161,10 +162,8 @@ func (p *Pair) runWithRestarts(ctx context.Context, s *meshRunner) error {
 		if err := p.portsInUseError(); err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, wait) != nil {
 			return nil
-		case <-time.After(wait):
 		}
 		wait = min(2*wait, maxBackoff)
 		mesh, err = p.recreate(s)

@@ -11,6 +11,7 @@ import (
 	hashicorp "github.com/hashicorp/memberlist"
 
 	"github.com/muster-dev/muster/internal/node/notify"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // relayDelay is how long changes are batched, on average, before they are relayed. Muster's members relay because
@@ -31,10 +32,8 @@ func (n *Node) relayLoop(ctx context.Context, ml *hashicorp.Memberlist) {
 			return
 		case <-n.relayRequested:
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, rand.N(2*relayDelay)) != nil {
 			return
-		case <-time.After(rand.N(2 * relayDelay)):
 		}
 		n.mu.Lock()
 		message, others := n.shared.encodeBroadcast(), n.otherMembersLocked()

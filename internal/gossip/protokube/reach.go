@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // ProblemIsolated is the problem in the status of a node that reaches no peer on another node, although the cluster may
@@ -78,10 +80,8 @@ func (d *daemon) followControlPlane(ctx context.Context) {
 			delay := lookupDelay(max(nodes, d.countReachableNodes()), now.Sub(lost))
 			next = time.Now().Add(delay/2 + rand.N(delay))
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, wait) != nil {
 			return
-		case <-time.After(wait):
 		}
 	}
 }

@@ -31,6 +31,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Network is the kind of network, which decides who owns a floating IP.
@@ -167,18 +169,13 @@ func (h *Owner) runRounds(ctx context.Context, a arbiter) error {
 	checking.Go(func() { server.run(ctx) })
 	defer checking.Wait()
 	defer stop()
-	rounds := time.NewTicker(roundInterval)
-	defer rounds.Stop()
-	for {
+	for range timing.NowAndTicks(ctx, roundInterval) {
 		if err := h.runRound(ctx, a, server.health()); err != nil {
 			return err
 		}
-		select {
-		case <-rounds.C:
-		case <-ctx.Done():
-			return nil
-		}
 	}
+
+	return nil
 }
 
 // runRound asks a whether this node owns the floating IP, given its server's health, and adds or removes the address.

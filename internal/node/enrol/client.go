@@ -18,6 +18,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // ErrRefused says that the servers refused, so that retrying with the same token or certificate is pointless.
@@ -192,10 +193,8 @@ func (c *Client) requestAll(ctx context.Context, cr certRequest) (*Issued, error
 			lastLogged = text
 			c.cfg.Log.Warn("no certificate yet", "identity", cr.id, "answers", text)
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, backoff/2+rand.N(backoff/2)) != nil {
 			return nil, fmt.Errorf("gave up: %w; last responses: %v", context.Cause(ctx), round)
-		case <-time.After(backoff/2 + rand.N(backoff/2)):
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -76,10 +77,8 @@ func (c *Credentials) RunRenewal(ctx context.Context, by Renewer) error {
 				c.setRenewalError(nil)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, wait) != nil {
 			return ctx.Err()
-		case <-time.After(wait):
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // recheckDelay is the least time between the starts of two probes of one server, if the first was inconclusive or a
@@ -56,13 +57,13 @@ func (t *target) run(ctx context.Context, c *Checker) {
 			// The server is busy: it has answered other clients meanwhile.
 			t.silentSince = time.Time{}
 			c.recordResponse(t)
-			sleep(ctx, recheckDelay)
+			_ = timing.Sleep(ctx, recheckDelay)
 			continue
 		}
 		if o.kind == localFailure {
 			c.cfg.Logger.Debug("cannot check", "server", t.addr, "reason", o.reason)
 			t.waitDue(ctx)
-			sleep(ctx, recheckDelay-time.Since(began))
+			_ = timing.Sleep(ctx, recheckDelay-time.Since(began))
 			continue
 		}
 		t.trackSilence(o, began, c)
@@ -71,7 +72,7 @@ func (t *target) run(ctx context.Context, c *Checker) {
 			t.closeKept()
 		case stepRetry:
 			c.probeOthers(t)
-			sleep(ctx, recheckDelay-time.Since(began))
+			_ = timing.Sleep(ctx, recheckDelay-time.Since(began))
 			if !t.silentSince.IsZero() {
 				c.awaitOtherResponse(ctx, t)
 			}
@@ -84,7 +85,7 @@ func (t *target) run(ctx context.Context, c *Checker) {
 			}
 			c.publishVerdict(t, v)
 			if t.waitDue(ctx) {
-				sleep(ctx, recheckDelay-time.Since(began))
+				_ = timing.Sleep(ctx, recheckDelay-time.Since(began))
 			}
 		}
 	}
@@ -152,13 +153,4 @@ func (t *target) waitDue(ctx context.Context) (reported bool) {
 		return true
 	}
 	return false
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/disk/flock"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // lockPoll is how often a waiting Open tries the lock. It polls because a blocking lock could not be cancelled.
@@ -109,10 +110,8 @@ func waitLock(ctx context.Context, path string, logger *slog.Logger) (*lock, err
 		if !waited {
 			logger.Info("waiting for the hosts block", "reason", err)
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, lockPoll) != nil {
 			return nil, fmt.Errorf("%w: %w", err, context.Cause(ctx))
-		case <-time.After(lockPoll):
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"maps"
 	"os"
 	"time"
+
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 var (
@@ -118,10 +120,8 @@ func (f *File) readFilled(ctx context.Context) ([]byte, error) {
 		if err != nil || len(content) > 0 || !time.Now().Before(deadline) {
 			return content, err
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, emptyPoll) != nil {
 			return nil, context.Cause(ctx)
-		case <-time.After(emptyPoll):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/node/status"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // nodeupInterval is how often a worker that has not joined tries again. kOps's nodeup waits 30 s
@@ -20,14 +21,7 @@ const nodeupInterval = 200 * time.Millisecond
 
 // runNodeups performs the work of kOps's nodeup on every booting worker, repeatedly until ctx ends.
 func (l *Lab) runNodeups(ctx context.Context) error {
-	tick := time.NewTicker(nodeupInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for range timing.Ticks(ctx, nodeupInterval) {
 		var tries sync.WaitGroup
 		for _, n := range l.Layout().Workers() {
 			m, err := l.machine(n.Name)
@@ -40,6 +34,8 @@ func (l *Lab) runNodeups(ctx context.Context) error {
 		}
 		tries.Wait()
 	}
+
+	return nil
 }
 
 // nodeup tries once to bring a worker from power-on to a running kubelet, as kOps's nodeup does. The error says what

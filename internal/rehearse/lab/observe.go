@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Observation is what a worker's prober has measured so far.
@@ -62,14 +63,7 @@ func (m *machine) observation() Observation {
 // collectSamples reads the workers' API probe results until ctx ends, so that checks see the present state and nothing
 // is left unread when a node is powered off.
 func (l *Lab) collectSamples(ctx context.Context) error {
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for range timing.Ticks(ctx, 200*time.Millisecond) {
 		for _, n := range l.Layout().Workers() {
 			m, err := l.machine(n.Name)
 			if err != nil {
@@ -80,6 +74,8 @@ func (l *Lab) collectSamples(ctx context.Context) error {
 			}
 		}
 	}
+
+	return nil
 }
 
 // SamplesFile is the name of the file with a worker's samples, in its directory.

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // tokenLifetime is how long a worker's enrolment token is valid.
@@ -47,10 +48,8 @@ func (l *Lab) Reboot(ctx context.Context, name string, away time.Duration) error
 	if err := l.PowerOff(ctx, name); err != nil {
 		return err
 	}
-	select {
-	case <-ctx.Done():
+	if timing.Sleep(ctx, away) != nil {
 		return ctx.Err()
-	case <-time.After(away):
 	}
 	return l.PowerOnAsBefore(ctx, name)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // startAll starts everything, control plane first, and returns once every worker has called the API by name.
@@ -132,10 +133,8 @@ func poll(ctx context.Context, ask func() (bool, error)) error {
 		if errors.Is(err, errEnded) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, pollInterval) != nil {
 			return errors.Join(ctx.Err(), err)
-		case <-time.After(pollInterval):
 		}
 	}
 }

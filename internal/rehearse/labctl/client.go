@@ -16,6 +16,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // ErrNoLab says that no lab runs in a directory.
@@ -121,10 +122,8 @@ func (c Client) Down(ctx context.Context) error {
 		if _, err := os.Stat(SocketPath(c.Dir)); errors.Is(err, os.ErrNotExist) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, 50*time.Millisecond) != nil {
 			return ctx.Err()
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 	return fmt.Errorf("the lab in %s is still stopping", c.Dir)

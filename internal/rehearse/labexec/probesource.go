@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Workers is the probe source of all of a lab's workers. Each probes every path that
@@ -46,10 +47,8 @@ func (w Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample))
 			}
 			first = false
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, pollInterval) != nil {
 			return nil
-		case <-time.After(pollInterval):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/rest"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 var _ cloud.Deregisterer = (*Provider)(nil)
@@ -30,7 +31,7 @@ func (p *Provider) Deregister(ctx context.Context, group string, i cloud.Instanc
 	if err != nil || members == 0 {
 		return err
 	}
-	return pause(ctx, drainTime)
+	return timing.Sleep(ctx, drainTime)
 }
 
 // Register gives a server's drained pool members the weight 1 again.
@@ -82,7 +83,7 @@ func setMemberDraining(ctx context.Context, client *gophercloud.ServiceClient, p
 		switch {
 		case err == nil:
 			return nil
-		case !hasStatus(err, http.StatusConflict) || pause(ctx, conflictPause) != nil:
+		case !hasStatus(err, http.StatusConflict) || timing.Sleep(ctx, conflictPause) != nil:
 			return rest.Classify(fmt.Sprintf("set the weight of member %s of pool %s to %d", m.Name, pool, weight), err)
 		}
 	}
@@ -91,13 +92,4 @@ func setMemberDraining(ctx context.Context, client *gophercloud.ServiceClient, p
 func hasStatus(err error, status int) bool {
 	failure, ok := errors.AsType[*rest.Error](err)
 	return ok && failure.Status == status
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -25,6 +25,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/disk/flock"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -250,9 +251,7 @@ func (s *Store) withLock(ctx context.Context, verb, key string, do func(*os.Root
 			if ok {
 				break
 			}
-			select {
-			case <-time.After(lockRetry):
-			case <-ctx.Done():
+			if timing.Sleep(ctx, lockRetry) != nil {
 				return fmt.Errorf("another muster process has the lock: %w", ctx.Err())
 			}
 		}

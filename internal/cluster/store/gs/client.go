@@ -14,6 +14,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -60,9 +61,7 @@ func (c *client) do(ctx context.Context, r request) ([]byte, http.Header, error)
 		if err == nil || attempt == maxAttempts || ctx.Err() != nil || !isRetryable(err) {
 			return body, header, err
 		}
-		select {
-		case <-time.After(backoff/2 + rand.N(backoff)):
-		case <-ctx.Done():
+		if timing.Sleep(ctx, backoff/2+rand.N(backoff)) != nil {
 			return nil, nil, ctx.Err()
 		}
 		backoff = min(2*backoff, maxBackoff)

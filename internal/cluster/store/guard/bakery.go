@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // ticket is a writer's place in the queue.
@@ -92,9 +93,7 @@ func (w *waiter) waitForTurn(ctx context.Context) error {
 		if first {
 			continue // the renewal took time: check again
 		}
-		select {
-		case <-time.After(w.config.Poll):
-		case <-ctx.Done():
+		if timing.Sleep(ctx, w.config.Poll) != nil {
 			return ctx.Err()
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // A claim locks one object without listing anything, by the first algorithm of Lamport's "A Fast Mutual Exclusion Algorithm". A writer
@@ -92,9 +93,7 @@ func (c *claim) attempt(ctx context.Context, me string, until time.Time) (owner 
 // ownerStays reports whether owner keeps a signature for some time.
 func (c *claim) ownerStays(ctx context.Context, signature string, d time.Duration) (bool, error) {
 	for end := time.Now().Add(d); ; {
-		select {
-		case <-time.After(c.config.Poll):
-		case <-ctx.Done():
+		if timing.Sleep(ctx, c.config.Poll) != nil {
 			return false, ctx.Err()
 		}
 		isOver := time.Now().After(end)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Where nodeup puts them (nodeup/pkg/model/protokube.go).
@@ -141,10 +142,8 @@ func (k *Keeper) runPeriodically(ctx context.Context, name string, do func() (ch
 		if errors.As(err, new(notReadyError)) {
 			wait = notReadyInterval
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, wait) != nil {
 			return
-		case <-time.After(wait):
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/protokube"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // The commands.
@@ -113,10 +114,8 @@ func (p Installer) awaitUnit(ctx context.Context, wait time.Duration) {
 		if unit, err := p.Systemd.Unit(ctx); err == nil && unit.Active && unit.MainPID != 0 {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, time.Second) != nil {
 			return
-		case <-time.After(time.Second):
 		}
 	}
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/protokube/controlplane"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/status"
+	"github.com/muster-dev/muster/internal/timing"
 	"github.com/muster-dev/muster/packaging"
 )
 
@@ -226,10 +227,8 @@ func (p Installer) awaitHealthy(ctx context.Context, cfg protokube.Config) error
 func (p Installer) pollUntilSuccess(ctx context.Context, what string, ask func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, p.timeoutOrDefault())
 	defer cancel()
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	var last error
-	for {
+	for range timing.NowAndTicks(ctx, time.Second) {
 		err := ask(ctx)
 		if err == nil {
 			return nil
@@ -237,12 +236,9 @@ func (p Installer) pollUntilSuccess(ctx context.Context, what string, ask func(c
 		if last == nil || ctx.Err() == nil { // an error caused by the timeout is less informative
 			last = err
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%s: %w", what, last)
-		case <-tick.C:
-		}
 	}
+
+	return fmt.Errorf("%s: %w", what, last)
 }
 
 // Release restores protokube, or without yes only shows what would change.

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 	"github.com/muster-dev/muster/internal/shell"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Config configures the probe source of one group's workers. Fields without a default are required.
@@ -167,10 +168,8 @@ func (w *Workers) removeStalePods(ctx context.Context) error {
 		if err == nil || apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) || time.Since(began) > apiTimeout {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, w.cfg.PollInterval) != nil {
 			return err
-		case <-time.After(w.cfg.PollInterval):
 		}
 	}
 }

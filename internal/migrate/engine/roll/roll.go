@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/tool/retry"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // ErrPaused reports that a roll ended on [Controls.Pause], with no replacement in progress.
@@ -280,7 +281,7 @@ func (r *Roll) drain(ctx context.Context, i Instance) error {
 	if err := r.Cluster.Drain(ctx, i.Node.Name, r.Supervisor.Log); err != nil {
 		return err
 	}
-	return sleep(ctx, r.PostDrainDelay)
+	return timing.Sleep(ctx, r.PostDrainDelay)
 }
 
 // drainDuringDeregistration evicts nothing unless the load balancer has accepted the deregistration.
@@ -334,13 +335,4 @@ func (r *Roll) finishReplacements(ctx context.Context, v *view, finished []*repl
 		r.history.finishReplacement(f, time.Now())
 	}
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
 }

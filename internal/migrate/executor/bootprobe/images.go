@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/probepod"
 	"github.com/muster-dev/muster/internal/migrate/tool/retry"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -81,10 +82,8 @@ func (p Images) Pull(ctx context.Context, images []string, log func(string)) (er
 		case time.Since(began) >= PullTimeout:
 			return fmt.Errorf("cannot tell within %s whether a control-plane node can pull its images: %s", humanize.Duration(PullTimeout), pending)
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(p.Poll):
+		if err := timing.Sleep(ctx, p.Poll); err != nil {
+			return err
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/tool/dnsttl"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // After a DNS record has moved, other resolvers keep the old one until its TTL has passed, so its load balancer has to stay in service
@@ -279,10 +280,8 @@ func awaitTTLs(ctx context.Context, env *step.Env, w step.Snapshot, id plan.Step
 		}
 
 		logf("waiting: " + what)
-		select {
-		case <-time.After(min(wait, recheckInterval)):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := timing.Sleep(ctx, min(wait, recheckInterval)); err != nil {
+			return err
 		}
 	}
 }

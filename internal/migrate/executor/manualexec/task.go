@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/tool/retry"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // A task is something that the operator does while Muster waits.
@@ -81,13 +82,11 @@ func (e *Executor) request(ctx context.Context, t task, logf func(string)) error
 			logf(fmt.Sprintf("waited %s for: %s", formatElapsed(began), missing))
 			reminded = time.Now()
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, e.cfg.Every) != nil {
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return fmt.Errorf("%s was not applied within %s; still missing: %s", t.name, humanize.Duration(e.cfg.Within), cmp.Or(missing, "a complete observation of the cluster"))
 			}
 			return ctx.Err()
-		case <-time.After(e.cfg.Every):
 		}
 	}
 }

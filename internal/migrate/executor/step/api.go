@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/recovery"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // readinessTimeout is longer than the API server's own for etcd, which is 2 s.
@@ -68,10 +69,8 @@ func (e *Env) CheckAPI(ctx context.Context) runstate.ClusterState {
 		if attempt == checkAttempts {
 			return state
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, time.Second) != nil {
 			return state
-		case <-time.After(time.Second):
 		}
 	}
 }
@@ -89,10 +88,8 @@ func (e *Env) IsAPIDown(ctx context.Context) bool {
 			e.apiWasDown.Store(api != recovery.Ready)
 			return api != recovery.Ready
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, time.Second) != nil {
 			return false
-		case <-time.After(time.Second):
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 	"github.com/muster-dev/muster/internal/migrate/tool/retry"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Env is the environment of a run's steps. Its methods are safe for concurrent use.
@@ -137,9 +138,7 @@ func poll(ctx context.Context, interval time.Duration, what string, check func(c
 			notice.Report(ctx, err)
 			last = humanize.Line(err.Error())
 		}
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
+		if timing.Sleep(ctx, interval) != nil {
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return fmt.Errorf("%s: timed out: %s", what, last)
 			}

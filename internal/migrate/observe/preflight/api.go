@@ -22,6 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/observe/access"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // API is the context of a kubeconfig that was selected for a cluster.
@@ -271,10 +272,8 @@ func listNodes(ctx context.Context, client *kube.Client) ([]node, error) {
 		if status, ok := errors.AsType[*kube.StatusError](err); err == nil || attempt == listAttempts || ok && status.Code == http.StatusForbidden {
 			return list.Items, err
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, listInterval) != nil {
 			return nil, ctx.Err()
-		case <-time.After(listInterval):
 		}
 	}
 }

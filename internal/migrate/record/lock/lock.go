@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // LeaseDuration is how long a lock lasts without renewal; it is renewed three times in that period. A longer lease
@@ -158,9 +159,7 @@ func take(ctx context.Context, s store.Store, key string, state State, version s
 // gone unrenewed for WatchTime, or has been released.
 func confirmAbandoned(ctx context.Context, s store.Store, key string, was State, at store.Version) (State, store.Version, error) {
 	for began := time.Now(); time.Since(began) < WatchTime; {
-		select {
-		case <-time.After(watchInterval):
-		case <-ctx.Done():
+		if timing.Sleep(ctx, watchInterval) != nil {
 			return was, at, ctx.Err()
 		}
 		is, version, err := readLockState(ctx, s, key)
@@ -268,18 +267,13 @@ const expiryInterval = 250 * time.Millisecond
 
 // awaitExpiry returns [ErrLost] once the lock has expired by the wall clock, and nil when ctx ends.
 func (l *Lock) awaitExpiry(ctx context.Context) error {
-	tick := time.NewTicker(expiryInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for range timing.Ticks(ctx, expiryInterval) {
 		if l.wallClock().After(*l.expires.Load()) {
 			return l.errExpired()
 		}
 	}
+
+	return nil
 }
 
 // errExpired says why the lock was not renewed in time.

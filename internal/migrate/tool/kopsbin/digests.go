@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Every kops update cluster looks up the digest of each image again. If a look-up fails, even with 429, kOps logs a warning and goes on
@@ -64,9 +65,7 @@ func (k *Kops) RepeatUpdate(ctx context.Context, args, undigested []string, mayL
 			return nil, &DigestError{unexpected}
 		}
 		logf("running kOps again, because it could not look up the digest of " + strings.Join(unexpected, ", "))
-		select {
-		case <-time.After(lookupBackoff << (attempt - 1)):
-		case <-ctx.Done():
+		if timing.Sleep(ctx, lookupBackoff<<(attempt-1)) != nil {
 			return nil, context.Cause(ctx)
 		}
 		undigested, err = k.runWatchingLookups(ctx, args, mayLackDigest, logf)

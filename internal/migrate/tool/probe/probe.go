@@ -26,6 +26,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Path is one network path to the API.
@@ -152,10 +153,8 @@ func Watch(ctx context.Context, cfg Config, sink func(Sample) error) error {
 				if err := sink(s); err != nil {
 					return err
 				}
-				select {
-				case <-ctx.Done():
+				if timing.Sleep(ctx, cfg.pauseAfter(s, sent)) != nil {
 					return nil
-				case <-time.After(cfg.pauseAfter(s, sent)):
 				}
 			}
 		})

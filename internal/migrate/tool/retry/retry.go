@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -94,10 +95,8 @@ func repeat(ctx context.Context, patience time.Duration, mayPass func(error) boo
 			return Permanent(err) // so that no caller repeats all of these attempts
 		}
 		notice.Report(ctx, err)
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, Interval) != nil {
 			return err
-		case <-time.After(Interval):
 		}
 		err = call()
 	}

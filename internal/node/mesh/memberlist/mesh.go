@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/mesh/upstream"
 	"github.com/muster-dev/muster/internal/node/notify"
 	"github.com/muster-dev/muster/internal/node/record"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -161,16 +162,9 @@ func (o *Mesh) sendToAll(ml *hashicorp.Memberlist, s record.Signed) {
 
 // maintain reloads the key file and drops expired records, until ctx ends.
 func (o *Mesh) maintain(ctx context.Context) {
-	tick := time.NewTicker(maintainInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			o.keys.reload(o.log)
-			o.expireRecordsAndGoneMembers(time.Now())
-		}
+	for range timing.Ticks(ctx, maintainInterval) {
+		o.keys.reload(o.log)
+		o.expireRecordsAndGoneMembers(time.Now())
 	}
 }
 

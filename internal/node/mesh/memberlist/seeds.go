@@ -10,6 +10,8 @@ import (
 	"time"
 
 	hashicorp "github.com/hashicorp/memberlist"
+
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -48,10 +50,8 @@ func (o *Mesh) keepJoined(ctx context.Context, ml *hashicorp.Memberlist) {
 		if ctx.Err() == nil {
 			joinState = o.logJoin(joinState, err)
 		}
-		select {
-		case <-ctx.Done():
+		if timing.Sleep(ctx, wait/2+rand.N(wait/2)) != nil {
 			return
-		case <-time.After(wait/2 + rand.N(wait/2)):
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // pollInterval is how often a server reads the shared state: it bounds the delay of watches, and of noticing that a lease has
@@ -44,11 +46,9 @@ type storedSlice struct {
 // releases the lease. The first lease waits until the server is ready; later readiness has no effect, as with the
 // real one.
 func (s *server) leaseLoop(ctx context.Context) error {
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
 	var renewed time.Time
 	var lastError string
-	for {
+	for range timing.NowAndTicks(ctx, pollInterval) {
 		reason := s.updateReadiness()
 		renew := time.Since(renewed) >= s.cfg.LeaseTTL/3 && (reason == "" || !renewed.IsZero())
 		err := s.reconcile(ctx, renew)
@@ -66,12 +66,9 @@ func (s *server) leaseLoop(ctx context.Context) error {
 				renewed = time.Now()
 			}
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return s.releaseLease(context.WithoutCancel(ctx))
-		}
 	}
+
+	return s.releaseLease(context.WithoutCancel(ctx))
 }
 
 // reconcile renews the lease if renew is set, updates the EndpointSlice and notifies watches. It locks exclusively

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/disk/flock"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -90,9 +91,7 @@ func (s *store) withLock(ctx context.Context, lock func(*os.File) (bool, error),
 		if taken {
 			return fn(&transaction{dir: s.dir, now: time.Now()})
 		}
-		select {
-		case <-time.After(lockPoll):
-		case <-ctx.Done():
+		if timing.Sleep(ctx, lockPoll) != nil {
 			return fmt.Errorf("lock %s: %w", file.Name(), ctx.Err())
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/rehearse/lab/apiserver"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Config configures the fake kubelet, which represents everything on a worker that calls the API by name.
@@ -96,10 +97,8 @@ func Run(ctx context.Context, cfg Config) error {
 			if joined.Err() == nil {
 				pause = joinInterval
 			}
-			select {
-			case <-ctx.Done():
+			if timing.Sleep(ctx, pause) != nil {
 				return nil
-			case <-time.After(pause):
 			}
 		}
 	})

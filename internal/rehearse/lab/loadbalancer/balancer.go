@@ -30,6 +30,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // pollInterval is how often the settings file is read. Reading the few KiB each time is simpler than relying on time
@@ -108,14 +110,7 @@ type balancer struct {
 // watchSettings applies the settings file whenever it changes. A version that cannot be applied is retried, because
 // the reason may pass: a port that is still in use, for instance.
 func (b *balancer) watchSettings(ctx context.Context, applied []byte) {
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for range timing.Ticks(ctx, pollInterval) {
 		text, err := os.ReadFile(b.cfg.SettingsFile)
 		if err == nil && bytes.Equal(text, applied) {
 			b.setSettingsError(nil)

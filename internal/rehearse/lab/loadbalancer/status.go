@@ -12,6 +12,8 @@ import (
 	"net/netip"
 	"os"
 	"time"
+
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -96,10 +98,8 @@ func readStatus(ctx context.Context, socket string) (Status, error) {
 // AwaitRevision waits until the settings of that revision are in effect, and returns the status. If ctx ends first,
 // the error says why they are not.
 func AwaitRevision(ctx context.Context, socket, revision string) (Status, error) {
-	ticker := time.NewTicker(statusPoll)
-	defer ticker.Stop()
 	var last error
-	for {
+	for range timing.NowAndTicks(ctx, statusPoll) {
 		status, err := ReadStatus(ctx, socket)
 		switch {
 		case err == nil && status.Revision == revision:
@@ -111,12 +111,9 @@ func AwaitRevision(ctx context.Context, socket, revision string) (Status, error)
 		case ctx.Err() == nil || last == nil:
 			last = err
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return Status{}, fmt.Errorf("wait for load balancer settings %q: %w; last: %w", revision, ctx.Err(), last)
-		}
 	}
+
+	return Status{}, fmt.Errorf("wait for load balancer settings %q: %w; last: %w", revision, ctx.Err(), last)
 }
 
 func (b *balancer) status() Status {

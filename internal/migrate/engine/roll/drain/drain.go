@@ -39,6 +39,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Config configures a drain.
@@ -287,9 +288,7 @@ func (d *drainer) awaitDeletion(ctx context.Context, evicted []corev1.Pod) error
 		if len(evicted) == 0 {
 			return nil
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if timing.Sleep(ctx, pause) != nil {
 			return errors.Join(ctx.Err(), lastErr)
 		}
 	}
@@ -316,14 +315,7 @@ func isRetryable(err error) bool {
 // [progressInterval] what the drain waits for.
 func (d *drainer) watchNode(ctx context.Context, cancel context.CancelCauseFunc) {
 	reported := time.Now()
-	tick := time.NewTicker(d.RetryInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range timing.Ticks(ctx, d.RetryInterval) {
 		node, err := d.Client.CoreV1().Nodes().Get(ctx, d.node, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			cancel(errNodeGone)

@@ -26,6 +26,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan/outage"
 	"github.com/muster-dev/muster/internal/migrate/tool/retry"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Group is the instance group of the only control-plane node.
@@ -168,7 +169,7 @@ func (h *Handover) Launch(ctx context.Context, old, node string) error {
 			h.Log("waiting: " + pending)
 			logged = pending
 		}
-		if err := sleep(ctx, probeInterval); err != nil {
+		if err := timing.Sleep(ctx, probeInterval); err != nil {
 			return err
 		}
 	}
@@ -234,7 +235,7 @@ func (h *Handover) AwaitMoment(ctx context.Context, old, node string) error {
 	if wait >= time.Second {
 		h.Log(fmt.Sprintf("waiting %s, so that the volumes are free just before %s looks for them", humanize.Duration(wait.Round(time.Second)), h.successor.ID))
 	}
-	return sleep(ctx, wait)
+	return timing.Sleep(ctx, wait)
 }
 
 // Complete terminates the old instance. From its second change on, the API returns even if this process dies.
@@ -332,13 +333,4 @@ func trueFirst(a, b bool) int {
 		return -1
 	}
 	return 1
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
 }

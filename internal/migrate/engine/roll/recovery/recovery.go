@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // API is what asking the API server for etcd's readiness has shown.
@@ -85,10 +86,8 @@ func Run(ctx context.Context, c Config) error {
 		default:
 			return h.stuck(api, instances, c.Timeout)
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(c.Interval):
+		if err := timing.Sleep(ctx, c.Interval); err != nil {
+			return err
 		}
 	}
 }

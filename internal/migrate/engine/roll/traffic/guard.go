@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/tool/retry"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Config configures a [Guard]. All fields but Cloud and Resumed are required.
@@ -247,9 +248,7 @@ func (g *Guard) await(ctx context.Context, r *request) error {
 		if err != nil {
 			pause = retry.Interval
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if timing.Sleep(ctx, pause) != nil {
 			return ctx.Err()
 		}
 	}
