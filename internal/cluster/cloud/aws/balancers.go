@@ -100,31 +100,17 @@ func (l *lookup) balancersByTags(ctx context.Context) []taggedBalancer {
 }
 
 func (l *lookup) listELBv2Balancers(ctx context.Context, in *elbv2.DescribeLoadBalancersInput) ([]types.LoadBalancer, error) {
-	var all []types.LoadBalancer
-	for {
-		out, err := call(ctx, &l.recorder, describeLoadBalancers, "network and application", l.elbv2.DescribeLoadBalancers, in)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, out.LoadBalancers...)
-		if in.Marker = out.NextMarker; aws.ToString(in.Marker) == "" {
-			return all, nil
-		}
-	}
+	return callPages(ctx, &l.recorder, describeLoadBalancers, "network and application", l.elbv2.DescribeLoadBalancers, in, &in.Marker,
+		func(out *elbv2.DescribeLoadBalancersOutput) ([]types.LoadBalancer, *string) {
+			return out.LoadBalancers, out.NextMarker
+		})
 }
 
 func (l *lookup) targetGroups(ctx context.Context, in *elbv2.DescribeTargetGroupsInput) ([]types.TargetGroup, error) {
-	var all []types.TargetGroup
-	for {
-		out, err := call(ctx, &l.recorder, describeTargetGroups, cmp.Or(aws.ToString(in.LoadBalancerArn), fmt.Sprintf("%d target groups", len(in.TargetGroupArns))), l.elbv2.DescribeTargetGroups, in)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, out.TargetGroups...)
-		if in.Marker = out.NextMarker; aws.ToString(in.Marker) == "" {
-			return all, nil
-		}
-	}
+	return callPages(ctx, &l.recorder, describeTargetGroups, cmp.Or(aws.ToString(in.LoadBalancerArn), fmt.Sprintf("%d target groups", len(in.TargetGroupArns))), l.elbv2.DescribeTargetGroups, in, &in.Marker,
+		func(out *elbv2.DescribeTargetGroupsOutput) ([]types.TargetGroup, *string) {
+			return out.TargetGroups, out.NextMarker
+		})
 }
 
 // describeBalancers converts load balancers, and reads their listeners, target health and addresses.
@@ -199,18 +185,15 @@ func (l *lookup) balancerAddresses(ctx context.Context, name string) []netip.Add
 
 func (l *lookup) listeners(ctx context.Context, lbARN, lbName string) []cloud.Listener {
 	in := &elbv2.DescribeListenersInput{LoadBalancerArn: aws.String(lbARN)}
-	var found []types.Listener
-	for {
-		out, err := call(ctx, &l.recorder, describeListeners, lbName, l.elbv2.DescribeListeners, in)
-		if err != nil {
-			l.addGap(cloud.GapListeners, lbName, err)
-			return nil
-		}
-		found = append(found, out.Listeners...)
-		if in.Marker = out.NextMarker; aws.ToString(in.Marker) == "" {
-			break
-		}
+	found, err := callPages(ctx, &l.recorder, describeListeners, lbName, l.elbv2.DescribeListeners, in, &in.Marker,
+		func(out *elbv2.DescribeListenersOutput) ([]types.Listener, *string) {
+			return out.Listeners, out.NextMarker
+		})
+	if err != nil {
+		l.addGap(cloud.GapListeners, lbName, err)
+		return nil
 	}
+
 	checks, targets := l.healthChecksAndTargets(ctx, lbARN, lbName)
 	var all []cloud.Listener
 	for _, f := range found {

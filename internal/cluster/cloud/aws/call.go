@@ -142,3 +142,24 @@ func call[In, Out, Option any](
 	r.calls = append(r.calls, timedCall{c, began})
 	return out, err
 }
+
+// callPages makes a call for each page of a list, and returns all items. token is the field of in that selects the page, and split returns
+// the items of a page and the token of the next.
+func callPages[In, Out, Option, Item any](
+	ctx context.Context, r *recorder, a action, resource string,
+	do func(context.Context, *In, ...func(*Option)) (*Out, error), in *In, token **string, split func(*Out) ([]Item, *string),
+) (all []Item, _ error) {
+	for {
+		out, err := call(ctx, r, a, resource, do, in)
+		if err != nil {
+			return nil, err
+		}
+
+		items, next := split(out)
+		all = append(all, items...)
+		if next == nil || *next == "" {
+			return all, nil
+		}
+		*token = next
+	}
+}

@@ -68,17 +68,10 @@ func hasAPIBalancerTags(tags []types.Tag, cluster string) bool {
 }
 
 func (l *lookup) classicBalancers(ctx context.Context, in *elb.DescribeLoadBalancersInput) ([]types.LoadBalancerDescription, error) {
-	var all []types.LoadBalancerDescription
-	for {
-		out, err := call(ctx, &l.recorder, describeLoadBalancers, "classic", l.elb.DescribeLoadBalancers, in)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, out.LoadBalancerDescriptions...)
-		if in.Marker = out.NextMarker; aws.ToString(in.Marker) == "" {
-			return all, nil
-		}
-	}
+	return callPages(ctx, &l.recorder, describeLoadBalancers, "classic", l.elb.DescribeLoadBalancers, in, &in.Marker,
+		func(out *elb.DescribeLoadBalancersOutput) ([]types.LoadBalancerDescription, *string) {
+			return out.LoadBalancerDescriptions, out.NextMarker
+		})
 }
 
 func (l *lookup) describeClassicBalancers(ctx context.Context, found []types.LoadBalancerDescription) []cloud.LoadBalancer {

@@ -132,15 +132,8 @@ func (o *Operator) DeleteClassic(ctx context.Context, name string) (err error) {
 
 func (o *Operator) clusterSecurityGroups(ctx context.Context) ([]ec2types.SecurityGroup, error) {
 	in := &ec2.DescribeSecurityGroupsInput{Filters: []ec2types.Filter{filter("tag:"+tagCluster, o.cluster)}}
-	var all []ec2types.SecurityGroup
-	for {
-		out, err := callUnrecorded(ctx, describeSecurityGroups, tagCluster+"="+o.cluster, o.ec2.DescribeSecurityGroups, in)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, out.SecurityGroups...)
-		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
-			return all, nil
-		}
-	}
+	return callPages(ctx, &recorder{}, describeSecurityGroups, tagCluster+"="+o.cluster, o.ec2.DescribeSecurityGroups, in, &in.NextToken,
+		func(out *ec2.DescribeSecurityGroupsOutput) ([]ec2types.SecurityGroup, *string) {
+			return out.SecurityGroups, out.NextToken
+		})
 }

@@ -128,17 +128,16 @@ func (l *lookup) securityGroups(ctx context.Context, ids []string) (map[string]t
 	sgs := make(map[string]types.SecurityGroup, len(ids))
 	for some := range slices.Chunk(ids, 200) {
 		in := &ec2.DescribeSecurityGroupsInput{GroupIds: some}
-		for {
-			out, err := call(ctx, &l.recorder, describeSecurityGroups, fmt.Sprintf("%d security groups", len(some)), l.ec2.DescribeSecurityGroups, in)
-			if err != nil {
-				return nil, err
-			}
-			for _, g := range out.SecurityGroups {
-				sgs[aws.ToString(g.GroupId)] = g
-			}
-			if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
-				break
-			}
+		groups, err := callPages(ctx, &l.recorder, describeSecurityGroups, fmt.Sprintf("%d security groups", len(some)), l.ec2.DescribeSecurityGroups, in, &in.NextToken,
+			func(out *ec2.DescribeSecurityGroupsOutput) ([]types.SecurityGroup, *string) {
+				return out.SecurityGroups, out.NextToken
+			})
+		if err != nil {
+			return nil, err
+		}
+
+		for _, g := range groups {
+			sgs[aws.ToString(g.GroupId)] = g
 		}
 	}
 	return sgs, nil

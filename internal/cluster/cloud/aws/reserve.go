@@ -101,16 +101,11 @@ func (o *Operator) subnetOf(ctx context.Context, instance string) (r cloud.Reser
 }
 
 func (o *Operator) subnetCIDRReservations(ctx context.Context, subnet string) (all []ec2types.SubnetCidrReservation, err error) {
-	for in := (ec2.GetSubnetCidrReservationsInput{SubnetId: &subnet}); ; {
-		out, err := callUnrecorded(ctx, getReservations, subnet, o.ec2.GetSubnetCidrReservations, &in)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, out.SubnetIpv4CidrReservations...)
-		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
-			return all, nil
-		}
-	}
+	in := &ec2.GetSubnetCidrReservationsInput{SubnetId: &subnet}
+	return callPages(ctx, &recorder{}, getReservations, subnet, o.ec2.GetSubnetCidrReservations, in, &in.NextToken,
+		func(out *ec2.GetSubnetCidrReservationsOutput) ([]ec2types.SubnetCidrReservation, *string) {
+			return out.SubnetIpv4CidrReservations, out.NextToken
+		})
 }
 
 // usedAddresses returns those of a subnet's interfaces, with the prefixes that are delegated to them.

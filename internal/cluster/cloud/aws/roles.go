@@ -116,17 +116,8 @@ func (l *lookup) addPolicies(ctx context.Context, role *cloud.Role) {
 
 func (l *lookup) inlinePolicyNames(ctx context.Context, role string) (names []string, err error) {
 	in := &iam.ListRolePoliciesInput{RoleName: aws.String(role)}
-	for {
-		out, err := call(ctx, &l.recorder, listRolePolicies, role, l.iam.ListRolePolicies, in)
-		if err != nil {
-			return nil, err
-		}
-		names = append(names, out.PolicyNames...)
-		if !out.IsTruncated || aws.ToString(out.Marker) == "" {
-			return names, nil
-		}
-		in.Marker = out.Marker
-	}
+	return callPages(ctx, &l.recorder, listRolePolicies, role, l.iam.ListRolePolicies, in, &in.Marker,
+		func(out *iam.ListRolePoliciesOutput) ([]string, *string) { return out.PolicyNames, out.Marker })
 }
 
 // inlinePolicy returns the document of a policy, which the API URL-encodes.
@@ -164,18 +155,13 @@ func (l *lookup) managedPolicy(ctx context.Context, arn string) (string, error) 
 // attachedPolicies returns the managed policies of a role, sorted by name.
 func (l *lookup) attachedPolicies(ctx context.Context, role string) (all []types.AttachedPolicy, err error) {
 	in := &iam.ListAttachedRolePoliciesInput{RoleName: aws.String(role)}
-	for {
-		out, err := call(ctx, &l.recorder, listAttached, role, l.iam.ListAttachedRolePolicies, in)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, out.AttachedPolicies...)
-		if !out.IsTruncated || aws.ToString(out.Marker) == "" {
-			slices.SortFunc(all, func(a, b types.AttachedPolicy) int {
-				return cmp.Compare(aws.ToString(a.PolicyName), aws.ToString(b.PolicyName))
-			})
-			return all, nil
-		}
-		in.Marker = out.Marker
-	}
+	all, err = callPages(ctx, &l.recorder, listAttached, role, l.iam.ListAttachedRolePolicies, in, &in.Marker,
+		func(out *iam.ListAttachedRolePoliciesOutput) ([]types.AttachedPolicy, *string) {
+			return out.AttachedPolicies, out.Marker
+		})
+
+	slices.SortFunc(all, func(a, b types.AttachedPolicy) int {
+		return cmp.Compare(aws.ToString(a.PolicyName), aws.ToString(b.PolicyName))
+	})
+	return all, err
 }

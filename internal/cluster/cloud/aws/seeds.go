@@ -84,19 +84,16 @@ func (p *Provider) instances(ctx context.Context, r *recorder, what string, filt
 		MaxResults: aws.Int32(pageSize),
 		Filters:    append([]types.Filter{filter("tag:"+tagCluster, p.cluster)}, filters...),
 	}
+	reservations, err := callPages(ctx, r, describeInstances, what, p.ec2.DescribeInstances, in, &in.NextToken,
+		func(out *ec2.DescribeInstancesOutput) ([]types.Reservation, *string) {
+			return out.Reservations, out.NextToken
+		})
+
 	var all []types.Instance
-	for {
-		out, err := call(ctx, r, describeInstances, what, p.ec2.DescribeInstances, in)
-		if err != nil {
-			return nil, err
-		}
-		for _, reservation := range out.Reservations {
-			all = append(all, reservation.Instances...)
-		}
-		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
-			return all, nil
-		}
+	for _, reservation := range reservations {
+		all = append(all, reservation.Instances...)
 	}
+	return all, err
 }
 
 // Self identifies this instance from its metadata and tags. The cluster need not be configured.

@@ -147,21 +147,15 @@ func (s *settingSearch) addElasticIPs(eni ec2types.NetworkInterface) {
 
 func (s *settingSearch) findRoutes(ctx context.Context) error {
 	in := &ec2.DescribeRouteTablesInput{Filters: []ec2types.Filter{filter("vpc-id", s.vpcs...)}}
-	for {
-		out, err := call(ctx, &s.recorder, describeRouteTables, s.cluster, s.ec2.DescribeRouteTables, in)
-		if err != nil {
-			return err
-		}
+	tables, err := callPages(ctx, &s.recorder, describeRouteTables, s.cluster, s.ec2.DescribeRouteTables, in, &in.NextToken,
+		func(out *ec2.DescribeRouteTablesOutput) ([]ec2types.RouteTable, *string) {
+			return out.RouteTables, out.NextToken
+		})
 
-		for _, table := range out.RouteTables {
-			s.addRoutes(table)
-		}
-
-		in.NextToken = out.NextToken
-		if aws.ToString(in.NextToken) == "" {
-			return nil
-		}
+	for _, table := range tables {
+		s.addRoutes(table)
 	}
+	return err
 }
 
 // addRoutes leaves out the routes to pods in the table that has the cluster's tag. The cloud controller writes those, and only there

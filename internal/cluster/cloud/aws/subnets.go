@@ -38,16 +38,9 @@ func (p *Provider) Subnets(ctx context.Context, subnetID string) ([]cloud.Subnet
 }
 
 func (p *Provider) findSubnets(ctx context.Context, filterName, value string) (all []ec2types.Subnet, err error) {
-	for in := (ec2.DescribeSubnetsInput{Filters: []ec2types.Filter{filter(filterName, value)}}); ; {
-		out, err := call(ctx, &recorder{}, describeSubnets, value, p.ec2.DescribeSubnets, &in)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, out.Subnets...)
-		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
-			return all, nil
-		}
-	}
+	in := &ec2.DescribeSubnetsInput{Filters: []ec2types.Filter{filter(filterName, value)}}
+	return callPages(ctx, &recorder{}, describeSubnets, value, p.ec2.DescribeSubnets, in, &in.NextToken,
+		func(out *ec2.DescribeSubnetsOutput) ([]ec2types.Subnet, *string) { return out.Subnets, out.NextToken })
 }
 
 // addressesPerPrefix is the size of a prefix that is delegated to a network interface, which is always a /28.

@@ -95,16 +95,15 @@ func (o *Operator) listVersions(ctx context.Context, template, number string) (a
 	if len(found.LaunchTemplates) != 1 || tagsOf(found.LaunchTemplates[0].Tags)[tagCluster] != o.cluster {
 		return nil, 0, o.errForeign("launch template " + template)
 	}
-	for in := (&ec2.DescribeLaunchTemplateVersionsInput{LaunchTemplateId: &template, MaxResults: aws.Int32(200)}); ; {
-		out, err := callUnrecorded(ctx, describeTemplateVersions, template, o.ec2.DescribeLaunchTemplateVersions, in)
-		if err != nil {
-			return nil, 0, err
-		}
-		all = append(all, out.LaunchTemplateVersions...)
-		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
-			break
-		}
+	in := &ec2.DescribeLaunchTemplateVersionsInput{LaunchTemplateId: &template, MaxResults: aws.Int32(200)}
+	all, err = callPages(ctx, &recorder{}, describeTemplateVersions, template, o.ec2.DescribeLaunchTemplateVersions, in, &in.NextToken,
+		func(out *ec2.DescribeLaunchTemplateVersionsOutput) ([]types.LaunchTemplateVersion, *string) {
+			return out.LaunchTemplateVersions, out.NextToken
+		})
+	if err != nil {
+		return nil, 0, err
 	}
+
 	slices.SortFunc(all, func(a, b types.LaunchTemplateVersion) int {
 		return cmp.Compare(aws.ToInt64(a.VersionNumber), aws.ToInt64(b.VersionNumber))
 	})

@@ -19,18 +19,14 @@ func (p *Provider) EtcdVolumes(ctx context.Context) (all []cloud.EtcdVolume, _ e
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	filters := []ec2types.Filter{filter("tag:kubernetes.io/cluster/"+p.cluster, "owned"), filter("tag:k8s.io/role/control-plane", "1")}
-	for in := (ec2.DescribeVolumesInput{Filters: filters}); ; {
-		out, err := call(ctx, &recorder{}, describeVolumes, p.cluster, p.ec2.DescribeVolumes, &in)
-		if err != nil {
-			return nil, err
-		}
-		for _, v := range out.Volumes {
-			all = append(all, etcdVolumesOf(v)...)
-		}
-		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
-			return all, nil
-		}
+	in := &ec2.DescribeVolumesInput{Filters: filters}
+	volumes, err := callPages(ctx, &recorder{}, describeVolumes, p.cluster, p.ec2.DescribeVolumes, in, &in.NextToken,
+		func(out *ec2.DescribeVolumesOutput) ([]ec2types.Volume, *string) { return out.Volumes, out.NextToken })
+
+	for _, v := range volumes {
+		all = append(all, etcdVolumesOf(v)...)
 	}
+	return all, err
 }
 
 // etcdVolumesOf returns a volume once for each etcd cluster whose tag it has. The root volume of a control-plane node has none.
