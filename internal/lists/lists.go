@@ -45,3 +45,14 @@ func Strings[T ~string](values []T) []string {
 func Join[T any](items []T, text func(T) string) string {
 	return strings.Join(Map(items, text), ", ")
 }
+
+// TrueFirst is a comparison that orders what has a property before what lacks it.
+func TrueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}

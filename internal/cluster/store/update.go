@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -40,4 +41,20 @@ func Update(ctx context.Context, s Store, key string, change func(old []byte) ([
 			return Object{}, fmt.Errorf("%w, and %w", err, ctx.Err())
 		}
 	}
+}
+
+// Edit is [Update] for an object that must exist, and that nobody else may change meanwhile. It writes nothing if the edit changes nothing.
+func Edit(ctx context.Context, s Store, key string, edit func(old []byte) ([]byte, error)) (changed bool, _ error) {
+	o, err := s.Get(ctx, key)
+	if err != nil {
+		return false, err
+	}
+
+	edited, err := edit(o.Data)
+	if err != nil || bytes.Equal(edited, o.Data) {
+		return false, err
+	}
+
+	_, err = s.Put(ctx, key, edited, o.Version)
+	return err == nil, err
 }

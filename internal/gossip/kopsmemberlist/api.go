@@ -60,23 +60,10 @@ func (n *Node) Delete(key string) error {
 // Flush waits until the last write was sent to every member, or the send failed, or until ctx ends. There must be at
 // least one other member.
 func (n *Node) Flush(ctx context.Context) error {
-	for {
-		n.mu.Lock()
-		if n.isFlushed() {
-			n.mu.Unlock()
-			return nil
-		}
-		if n.flushed == nil {
-			n.flushed = make(chan struct{})
-		}
-		flushed := n.flushed
-		n.mu.Unlock()
-		select {
-		case <-flushed:
-		case <-ctx.Done():
-			return fmt.Errorf("send pending writes to the memberlist mesh: %w", ctx.Err())
-		}
+	if err := n.flushed.Wait(ctx, &n.mu, n.isFlushed); err != nil {
+		return fmt.Errorf("send pending writes to the memberlist mesh: %w", err)
 	}
+	return nil
 }
 
 // State returns the whole state, tombstones included, ordered by key. Apply a legacy.Policy before using it.

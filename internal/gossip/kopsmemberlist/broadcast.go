@@ -48,7 +48,7 @@ func (n *Node) sendLoop(ctx context.Context, ml *hashicorp.Memberlist) {
 		}
 		n.mu.Lock()
 		n.dispatching = false
-		n.wakeFlushers()
+		n.flushed.WakeIf(n.isFlushed)
 		n.mu.Unlock()
 	}
 }
@@ -115,7 +115,7 @@ func (n *Node) finishSend(m member, revision uint64, giveUp bool) bool {
 		return false
 	}
 	delete(n.sending, m.node.Name)
-	n.wakeFlushers()
+	n.flushed.WakeIf(n.isFlushed)
 	return true
 }
 
@@ -125,14 +125,6 @@ func (n *Node) countSendResult(m member, err error) {
 		n.shared.stats.Unsent++
 		n.mu.Unlock()
 		n.log.Debug("cannot send a change to a member; the next state exchange will deliver it", "member", m.node.Name, "addr", m.addr, "error", err)
-	}
-}
-
-// wakeFlushers wakes the callers of Flush if nothing waits to be sent. The caller holds mu.
-func (n *Node) wakeFlushers() {
-	if n.flushed != nil && n.isFlushed() {
-		close(n.flushed)
-		n.flushed = nil
 	}
 }
 

@@ -46,7 +46,7 @@ func (n *Node) updateMember(node *hashicorp.Node, gone bool) {
 	n.dropRestarted(m.addr)
 	others := len(n.otherMembersLocked())
 	n.alive.Store(int32(others) + 1)
-	n.wakeFlushers()
+	n.flushed.WakeIf(n.isFlushed)
 	notify.Send(n.wake)
 	n.mu.Unlock()
 

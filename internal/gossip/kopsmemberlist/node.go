@@ -53,7 +53,7 @@ type Node struct {
 	dispatching bool            // nextBroadcast's message is being dispatched
 	changed     chan struct{}   // closed at the next change
 	synced      chan struct{}   // closed once another member's full state has been received
-	flushed     chan struct{}   // closed when nothing waits to be sent; nil without callers of Flush
+	flushed     notify.Cond     // wakes the callers of Flush
 	lastLogged  time.Time       // when an invalid message was last logged
 }
 

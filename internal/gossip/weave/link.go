@@ -224,7 +224,7 @@ func (n *Node) nextFrame(l *link) []byte {
 	defer n.mu.Unlock()
 	frame := n.mesh.NextFrame(time.Now(), l.id)
 	l.writing = frame != nil
-	n.wakeFlushers()
+	n.flushed.WakeIf(n.isFlushed)
 	return frame
 }
 

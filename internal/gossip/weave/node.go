@@ -49,7 +49,7 @@ type Node struct {
 	nextTick time.Time     // when tickLoop's timer fires
 	changed  chan struct{} // closed at the next change
 	synced   chan struct{} // closed once a peer's whole state has been received
-	flushed  chan struct{} // closed when nothing waits to be sent; nil without callers of Flush
+	flushed  notify.Cond   // wakes the callers of Flush
 }
 
 // New returns a peer that does nothing until Run, but may be written to.
@@ -157,7 +157,7 @@ func (n *Node) withMesh(f func(now time.Time)) (dial []netip.AddrPort) {
 	if e.Synced {
 		close(n.synced)
 	}
-	n.wakeFlushers()
+	n.flushed.WakeIf(n.isFlushed)
 	if at := n.mesh.NextTick(); n.nextTick.IsZero() || at.Before(n.nextTick) {
 		notify.Send(n.wake)
 	}
@@ -170,14 +170,6 @@ func (n *Node) withMesh(f func(now time.Time)) (dial []netip.AddrPort) {
 		n.log.Warn(notice)
 	}
 	return e.Dial
-}
-
-// wakeFlushers wakes the callers of Flush if nothing waits to be sent. The caller holds mu.
-func (n *Node) wakeFlushers() {
-	if n.flushed != nil && n.isFlushed() {
-		close(n.flushed)
-		n.flushed = nil
-	}
 }
 
 // isFlushed reports whether there are connections and no write waits to be sent over them. The caller holds mu.

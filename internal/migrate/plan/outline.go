@@ -34,3 +34,12 @@ func (p *Problem) NodesToReplace() (n int) {
 func (g Group) countNodesNotInDNSModeNone() int {
 	return g.Size() - g.Live[None.String()] - g.Live[List.String()]
 }
+
+// SizeOf returns the number of nodes in the groups with a role.
+func (p Problem) SizeOf(role cluster.Role) (nodes int) {
+	for _, g := range p.GroupsWithRole(role) {
+		nodes += g.Size()
+	}
+
+	return nodes
+}

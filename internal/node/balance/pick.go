@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
@@ -54,7 +55,7 @@ func order(candidates []candidate) []netip.AddrPort {
 	}
 	slices.SortStableFunc(ranks, func(a, b ranked) int {
 		return cmp.Or(
-			compareFalseBeforeTrue(a.suspect, b.suspect),
+			lists.TrueFirst(!a.suspect, !b.suspect),
 			cmp.Compare(a.group, b.group),
 			cmp.Compare(a.load, b.load),
 		)
@@ -82,15 +83,4 @@ func bestCandidate(candidates []candidate) int {
 		}
 	}
 	return best
-}
-
-func compareFalseBeforeTrue(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case b:
-		return -1
-	default:
-		return 1
-	}
 }

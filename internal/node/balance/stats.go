@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Stats is what a Balancer has done since it was made.
@@ -55,7 +57,7 @@ func (b *Balancer) Stats() Stats {
 	slices.SortFunc(out.Servers, func(x, y ServerStats) int {
 		px, xInSet := place[x.Addr]
 		py, yInSet := place[y.Addr]
-		return cmp.Or(compareFalseBeforeTrue(!xInSet, !yInSet), cmp.Compare(px, py), x.Addr.Compare(y.Addr))
+		return cmp.Or(lists.TrueFirst(xInSet, yInSet), cmp.Compare(px, py), x.Addr.Compare(y.Addr))
 	})
 	return out
 }

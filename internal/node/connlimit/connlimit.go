@@ -51,7 +51,8 @@ func (g *limitListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &limitedConn{Conn: conn, listener: g, source: sourceOf(conn.RemoteAddr())}
+	remote, _ := netip.ParseAddrPort(conn.RemoteAddr().String())
+	c := &limitedConn{Conn: conn, listener: g, source: SourceOf(remote.Addr())}
 	if evicted := g.admit(c); evicted != nil {
 		_ = evicted.Close()
 	}
@@ -118,23 +119,17 @@ func (c *limitedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// sourceOf returns what counts as one source: an IPv4 address, or an IPv6 /64, all of
-// which one host may have.
-func sourceOf(addr net.Addr) netip.Prefix {
-	at, err := netip.ParseAddrPort(addr.String())
-	if err != nil {
-		return netip.Prefix{}
-	}
-	ip := at.Addr().Unmap().WithZone("")
-	bits := ip.BitLen()
-	if ip.Is6() {
+// SourceOf returns what counts as one source: an IPv4 address, or an IPv6 /64, all of which one host may have. Invalid addresses are
+// one source together.
+func SourceOf(addr netip.Addr) netip.Prefix {
+	addr = addr.Unmap().WithZone("")
+	bits := addr.BitLen()
+	if addr.Is6() {
 		bits = 64
 	}
-	p, err := ip.Prefix(bits)
-	if err != nil {
-		return netip.Prefix{}
-	}
-	return p
+
+	source, _ := addr.Prefix(bits) // which is zero for an invalid address
+	return source
 }
 
 // trackAuthentication is an HTTP server's ConnState. From its first request on, a connection with a certificate counts

@@ -1,7 +1,6 @@
 package enrol
 
 import (
-	"net/netip"
 	"sync"
 	"time"
 
@@ -58,18 +57,4 @@ func (l *limiter[K]) tokenBucketFor(source K, now time.Time) *rate.Limiter {
 	b := rate.NewLimiter(l.perSecond, l.burst)
 	l.sources[source] = b
 	return b
-}
-
-// sourceOf returns what counts as one source: an IPv4 address, or an IPv6 /64, all of which one host may own.
-func sourceOf(addr netip.Addr) netip.Prefix {
-	addr = addr.Unmap().WithZone("")
-	bits := addr.BitLen()
-	if addr.Is6() {
-		bits = 64
-	}
-	p, err := addr.Prefix(bits)
-	if err != nil {
-		return netip.Prefix{} // invalid addresses share one bucket
-	}
-	return p
 }

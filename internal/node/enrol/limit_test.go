@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/muster-dev/muster/internal/node/connlimit"
 )
 
 func TestABodyThatNeverArrivesIsGivenUp(t *testing.T) {
@@ -80,25 +82,25 @@ func TestOneSourceCannotStarveAnother(t *testing.T) {
 func TestTheLimiterCountsAHostOnceAndStaysBounded(t *testing.T) {
 	now := time.Now()
 	l := newPerSourceRateLimiter[netip.Prefix](1, 1)
-	if !l.allow(sourceOf(netip.MustParseAddr("2001:db8::1")), now) || l.allow(sourceOf(netip.MustParseAddr("2001:db8::2")), now) {
+	if !l.allow(connlimit.SourceOf(netip.MustParseAddr("2001:db8::1")), now) || l.allow(connlimit.SourceOf(netip.MustParseAddr("2001:db8::2")), now) {
 		t.Error("two addresses of one /64 are two sources")
 	}
-	if !l.allow(sourceOf(netip.MustParseAddr("10.0.0.1")), now) || l.allow(sourceOf(netip.MustParseAddr("::ffff:10.0.0.1")), now) {
+	if !l.allow(connlimit.SourceOf(netip.MustParseAddr("10.0.0.1")), now) || l.allow(connlimit.SourceOf(netip.MustParseAddr("::ffff:10.0.0.1")), now) {
 		t.Error("an IPv4 address and its form in IPv6 are two sources")
 	}
 	addr := netip.MustParseAddr("11.0.0.0")
 	for range 2 * maxSources {
 		addr = addr.Next()
-		l.allow(sourceOf(addr), now)
+		l.allow(connlimit.SourceOf(addr), now)
 	}
 	if got := len(l.sources); got > maxSources {
 		t.Errorf("%d sources, want at most %d", got, maxSources)
 	}
-	if l.allow(sourceOf(addr.Next()), now) {
+	if l.allow(connlimit.SourceOf(addr.Next()), now) {
 		t.Error("a newcomer passes during the flood although all newcomers share one bucket")
 	}
 	later := now.Add(2 * time.Second)
-	if !l.allow(sourceOf(addr.Next()), later) || len(l.sources) != 1 {
+	if !l.allow(connlimit.SourceOf(addr.Next()), later) || len(l.sources) != 1 {
 		t.Errorf("%d sources after the flood, want 1", len(l.sources))
 	}
 }

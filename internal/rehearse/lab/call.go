@@ -3,7 +3,6 @@ package lab
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,10 +10,10 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/rehearse/lab/apiserver"
 )
 
@@ -34,7 +33,7 @@ func (l *Lab) request(ctx context.Context, method, from string, to netip.AddrPor
 	if err != nil {
 		return nil, err
 	}
-	roots, err := l.loadClusterCAPool()
+	roots, err := config.ReadRoots(l.path("pki/ca.crt"))
 	if err != nil {
 		return nil, err
 	}
@@ -78,18 +77,6 @@ func (m *machine) dial(ctx context.Context, protocol, addr string) (net.Conn, er
 	}
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: ip.AsSlice()}}
 	return dialer.DialContext(ctx, protocol, addr)
-}
-
-func (l *Lab) loadClusterCAPool() (*x509.CertPool, error) {
-	pem, err := os.ReadFile(l.path("pki/ca.crt"))
-	if err != nil {
-		return nil, err
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("no certificate in %s", l.path("pki/ca.crt"))
-	}
-	return roots, nil
 }
 
 // nodeTimeout is how old the last heartbeat of a ready node may be. In a real control plane a controller decides

@@ -10,7 +10,6 @@
 package etcdguard
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -138,14 +137,7 @@ func (g Guard) Unpin(ctx context.Context, logf func(string)) error {
 // depends on the pin, and on OpenStack kOps would otherwise replace all of them after its removal.
 func (g Guard) editSpec(ctx context.Context, edit func([]byte) ([]byte, error)) (changed bool, _ error) {
 	key := store.Paths(g.Cluster).Config()
-	object, err := g.Store.Get(ctx, key)
-	var edited []byte
-	if err == nil {
-		edited, err = edit(object.Data)
-	}
-	if changed = err == nil && !bytes.Equal(edited, object.Data); changed {
-		_, err = g.Store.Put(ctx, key, edited, object.Version)
-	}
+	changed, err := store.Edit(ctx, g.Store, key, edit)
 	if err != nil {
 		return false, fmt.Errorf("change the versions of etcd in %s: %w", store.Where(g.Store, key), err)
 	}

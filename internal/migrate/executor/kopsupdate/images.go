@@ -1,7 +1,6 @@
 package kopsupdate
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -42,15 +41,7 @@ func unpinImages(ctx context.Context, env *step.Env, seen step.Snapshot) (err er
 // editGroup edits an instance group's spec with compare-and-swap. It writes nothing if the edit changes nothing.
 func editGroup(ctx context.Context, env *step.Env, name string, edit func([]byte) ([]byte, error)) error {
 	key := store.Paths(env.Problem.Cluster).Group(name)
-	object, err := env.Store.Get(ctx, key)
-	var edited []byte
-	if err == nil {
-		edited, err = edit(object.Data)
-	}
-	if err == nil && !bytes.Equal(edited, object.Data) {
-		_, err = env.Store.Put(ctx, key, edited, object.Version)
-	}
-	if err != nil {
+	if _, err := store.Edit(ctx, env.Store, key, edit); err != nil {
 		return fmt.Errorf("change spec.image in %s: %w", store.Where(env.Store, key), err)
 	}
 	return nil

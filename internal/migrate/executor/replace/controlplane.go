@@ -46,12 +46,6 @@ func (inv *inventory) staticPodProblem(n *corev1.Node) string {
 
 func hasNodeNameSuffix(p *corev1.Pod) bool { return strings.HasSuffix(p.Name, "-"+p.Spec.NodeName) }
 
-func isPodReady(p *corev1.Pod) bool {
-	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-	})
-}
-
 // staticPods returns the static pods that each control-plane node runs: an etcd-manager for
 // each of the spec's etcd clusters, of which only main is certain.
 func staticPods(w step.Snapshot) []string {

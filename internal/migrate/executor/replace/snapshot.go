@@ -125,7 +125,7 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index st
 			inv.served = append(inv.served, traffic.Summarize(p))
 		}
 		node := p.Spec.NodeName
-		if p.Namespace == metav1.NamespaceSystem && isPodReady(p) && hasNodeNameSuffix(p) {
+		if p.Namespace == metav1.NamespaceSystem && health.IsReady(p) && hasNodeNameSuffix(p) {
 			inv.readyStaticPods[p.Name] = true
 		}
 		f, fails := podFailure(p)

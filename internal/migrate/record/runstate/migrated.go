@@ -67,7 +67,7 @@ func (p *Position) nodesOf(f plan.File, role cluster.Role, observed []journal.Ma
 
 	// The control plane has a fixed size. A successor may not be launched yet, or be running beside its predecessor until the cleanup.
 	if isUpdated && role == cluster.RoleControlPlane {
-		nodes.Migrated = max(sizeOf(f.Problem, role)-len(nodes.Earlier), 0)
+		nodes.Migrated = max(f.Problem.SizeOf(role)-len(nodes.Earlier), 0)
 	}
 
 	return nodes
@@ -81,13 +81,5 @@ func countPlannedReplacements(f plan.File, role cluster.Role, step int) (n int) 
 		}
 	}
 
-	return min(n, sizeOf(f.Problem, role))
-}
-
-func sizeOf(p plan.Problem, role cluster.Role) (nodes int) {
-	for _, g := range p.GroupsWithRole(role) {
-		nodes += g.Size()
-	}
-
-	return nodes
+	return min(n, f.Problem.SizeOf(role))
 }

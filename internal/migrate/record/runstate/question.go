@@ -91,7 +91,7 @@ func describeRollbackCost(f plan.File, at Position, s plan.Planned) string {
 	sentence := fmt.Sprintf("A rollback now %s.", now.Summary())
 
 	role := s.ID.Replaces()
-	unmigrated := sizeOf(f.Problem, role) - at.nodesOf(f, role, nil).Migrated
+	unmigrated := f.Problem.SizeOf(role) - at.nodesOf(f, role, nil).Migrated
 	if n := min(s.Cost.Replaced, unmigrated); n > 0 {
 		var more NodeCount
 		more.add(role, n)

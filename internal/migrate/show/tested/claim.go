@@ -9,6 +9,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Describe says in a few sentences how far this binary is tested with a cluster. If isTested is false, they are a warning.
@@ -67,25 +69,14 @@ func (rs Results) closestTo(c Cluster, product string) (closest Result, found bo
 
 	return slices.MinFunc(candidates, func(a, b Result) int {
 		return cmp.Or(
-			prefer(a.Cluster.Commands == c.Commands, b.Cluster.Commands == c.Commands), // other code carries out the steps
+			lists.TrueFirst(a.Cluster.Commands == c.Commands, b.Cluster.Commands == c.Commands), // other code carries out the steps
 			cmp.Compare(len(a.lacks(c)), len(b.lacks(c))),
-			prefer(!a.IsPassing(), !b.IsPassing()),
-			prefer(a.Cluster.ControlPlane == c.ControlPlane, b.Cluster.ControlPlane == c.ControlPlane),
-			prefer(a.Product == product, b.Product == product),
+			lists.TrueFirst(!a.IsPassing(), !b.IsPassing()),
+			lists.TrueFirst(a.Cluster.ControlPlane == c.ControlPlane, b.Cluster.ControlPlane == c.ControlPlane),
+			lists.TrueFirst(a.Product == product, b.Product == product),
 			cmp.Compare(count(b.Cluster.Workers), count(a.Cluster.Workers)),
 		)
 	}), true
-}
-
-// prefer orders what has a property before what lacks it.
-func prefer(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
 }
 
 // startFrom reports whether any test begins with a cluster of some kOps release.

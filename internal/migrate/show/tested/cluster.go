@@ -49,11 +49,11 @@ func ClusterOf(pl plan.Plan, operatorApplies bool) Cluster {
 	if operatorApplies {
 		c.Commands, atOnce = "printed", p.MaxWorkersAway()
 	}
-	workers := countNodes(p, cluster.RoleNode)
+	workers := p.SizeOf(cluster.RoleNode)
 	c.Workers, c.AtOnce = strconv.Itoa(workers), strconv.Itoa(min(atOnce, workers))
 
 	c.ControlPlane = "several"
-	if countNodes(p, cluster.RoleControlPlane) == 1 {
+	if p.SizeOf(cluster.RoleControlPlane) == 1 {
 		c.ControlPlane = "one"
 	}
 
@@ -78,13 +78,6 @@ func ClusterOf(pl plan.Plan, operatorApplies bool) Cluster {
 	c.Steps = strings.Join(steps, " ")
 
 	return c
-}
-
-func countNodes(p plan.Problem, role cluster.Role) (n int) {
-	for _, g := range p.GroupsWithRole(role) {
-		n += g.Size()
-	}
-	return n
 }
 
 // resembles reports whether two clusters are migrated with the same steps.

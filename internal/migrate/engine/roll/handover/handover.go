@@ -320,17 +320,7 @@ func (g Group) InstanceToKeep() (_ Instance, found bool) {
 		return Instance{}, false
 	}
 	return slices.MinFunc(running, func(a, b Instance) int {
-		return cmp.Or(trueFirst(a.Outdated, b.Outdated), trueFirst(a.Serving, b.Serving),
-			trueFirst(!a.Launched.IsZero(), !b.Launched.IsZero()), a.Launched.Compare(b.Launched))
+		return cmp.Or(lists.TrueFirst(a.Outdated, b.Outdated), lists.TrueFirst(a.Serving, b.Serving),
+			lists.TrueFirst(!a.Launched.IsZero(), !b.Launched.IsZero()), a.Launched.Compare(b.Launched))
 	}), true
-}
-
-func trueFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
 }
