@@ -38,7 +38,7 @@ func (f Finding) Keep(reason string) Acceptance {
 	return a
 }
 
-// findAcceptance returns the acceptance that covers f, or nil. One that keeps an edit wins. Earlier releases report MU753 as MU750.
+// findAcceptance returns the acceptance that covers f, or nil. One that keeps an edit wins. A stored acceptance may have the ID MU750 for MU753.
 func findAcceptance(f Finding, accepted []Acceptance, now time.Time) (found *Acceptance) {
 	for _, a := range accepted {
 		isAbout := (a.ID == f.ID || a.ID == harmfulDrift && f.ID == harmfulOwn) && (a.Subject == "" || a.Subject == f.Subject)

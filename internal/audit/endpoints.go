@@ -120,7 +120,7 @@ func (c *bootCheck) firstAddressDelay(addr netip.Addr) string {
 	case c.boot.ProbesList:
 		return ""
 	case c.boot.Listed:
-		return delay + ", since the boothook of an earlier Muster release does not probe the addresses"
+		return delay + ", since its boothook does not probe the addresses"
 	}
 	return delay
 }

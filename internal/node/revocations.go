@@ -26,7 +26,7 @@ func (n *Node) revocations(creds *enrol.Credentials) *enrol.Revocations {
 }
 
 // exchangeRevocations exchanges revocations with the other control-plane nodes, at once and then periodically, until ctx ends.
-// A failure is no problem of this node: the peer may be down or run an earlier release, and a seed may be a worker.
+// A failure is no problem of this node: the peer may be down, and a seed may be a worker.
 func (n *Node) exchangeRevocations(ctx context.Context, r *enrol.Revocations, creds *enrol.Credentials) {
 	transport := discovery.StreamTransport(creds.TLSClientConfig(enrol.ServerName(n.cfg.Cluster)))
 	transport.DisableKeepAlives = true // a connection would outlive the certificate that it was opened with

@@ -192,7 +192,7 @@ func (o operatorOptions) stateStoreStatements(arn, path string) []policy.Stateme
 }
 
 // storeWriteStatement allows what a migration writes in a state store: the spec, its groups, and Muster's own objects, also where
-// the first release kept those, and those of fleets.
+// package moved finds those, and those of fleets.
 func storeWriteStatement(root string, l store.Paths) policy.Statement {
 	return allowStatement("KeepJournalAndSpec", []string{"s3:DeleteObject", "s3:PutObject"},
 		root+l.Config(), root+l.Group("*"), root+l.Muster("*"), root+string(l)+"/muster/*", root+store.Fleets+"/*")

@@ -211,8 +211,7 @@ including all renewals. The worker keeps the addresses that it knows, but stops
 receiving updates within ten seconds. To readmit it, give it a new token.
 
 Run the command on a control-plane node. The other control-plane nodes,
-including any that you add later, learn of the revocation within ten seconds.
-Nodes with an earlier Muster release do not: run the printed command on them.`,
+including any that you add later, learn of the revocation within ten seconds.`,
 		Example: "  muster token revoke 7qg4oy\n  muster token revoke --worker worker-1",
 		Args: func(_ *cobra.Command, args []string) error {
 			if o.worker != "" && len(args) > 0 {
@@ -273,8 +272,7 @@ func revokeWorkerCertificatesAndTokens(s console.Streams, dir string, o revokeOp
 	// Times are kept in seconds: a token that is made next must not fall into this one.
 	time.Sleep(time.Until(until.Add(time.Second)))
 	fmt.Fprintf(s.Out, "revoked the certificates of %s from enrollments up to %s, and deleted %s\n", o.worker, until.Format(time.RFC3339), humanize.Count(tokens, "token"))
-	_, err := fmt.Fprintf(s.Out, "the daemon that uses this directory sends the revocation to the other control-plane nodes\nnext: on each control-plane node that runs an earlier release, %s\n",
-		shell.Command("muster token revoke --worker %s --until %s", o.worker, until.Format(time.RFC3339)))
+	_, err := fmt.Fprintln(s.Out, "the daemon that uses this directory sends the revocation to the other control-plane nodes")
 	return err
 }
 

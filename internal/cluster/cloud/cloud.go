@@ -259,7 +259,7 @@ type BootConfig struct {
 	ConfigHash    string       `json:"configHash,omitempty"`    // NodeupConfigHash, base64 SHA-256
 	// Listed says that APIServerIPs are written by Muster's boothook, and are what the name in Servers resolves to.
 	Listed bool `json:"listed,omitempty"`
-	// ProbesList says that the boothook puts addresses that answer first. That of earlier releases does not.
+	// ProbesList says that the boothook puts addresses that answer first.
 	ProbesList bool `json:"probesList,omitempty"`
 	// Hosts is how the cloud-config in the user-data makes cloud-init manage /etc/hosts; unknown if it does not say.
 	Hosts cloudinit.Hosts `json:"hosts,omitempty"`

@@ -47,7 +47,7 @@ func (l Paths) EtcdManifest(etcd, group string) string {
 
 // Muster is the key of one of Muster's own objects for the cluster. They are stored under backups, which `kops delete
 // cluster` deletes too; that command refuses a cluster with files that it does not know. Package moved reads the
-// objects of earlier Muster releases.
+// objects that are below CLUSTER/muster instead.
 func (l Paths) Muster(parts ...string) string {
 	return string(l) + "/backups/muster/" + strings.Join(parts, "/")
 }

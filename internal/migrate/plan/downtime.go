@@ -28,7 +28,7 @@ type DowntimeCause string
 const (
 	// SingleControlPlaneNode: the only API server and etcd member is replaced.
 	SingleControlPlaneNode DowntimeCause = "single-control-plane-node"
-	// ClassicLoadBalancer: kOps empties the Classic Load Balancer before the NLB has targets. Only plans of earlier releases have it.
+	// ClassicLoadBalancer: kOps empties the Classic Load Balancer before the NLB has targets. Only stored plans have it.
 	ClassicLoadBalancer DowntimeCause = "classic-load-balancer"
 	// NoDeregistration: a control-plane node is deleted while the load balancer or workers still send connections to it.
 	NoDeregistration DowntimeCause = "no-deregistration"

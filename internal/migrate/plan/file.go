@@ -25,7 +25,7 @@ type File struct {
 	// ID is the SHA-256 of everything else in the file, in hexadecimal.
 	ID string `json:"id"`
 	// Model identifies the model that the plan was made with; see [Model].
-	// Empty in files of an earlier muster.
+	// A stored file may lack it.
 	Model    string `json:"model,omitempty"`
 	Observed []Fact `json:"observed"`
 	Plan

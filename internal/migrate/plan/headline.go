@@ -89,7 +89,7 @@ func (p Problem) StartMode() cluster.DNSMode {
 	return p.From
 }
 
-// DowntimeOf returns a step's downtime. Plans of earlier releases do not store it.
+// DowntimeOf returns a step's downtime. A stored plan may lack it.
 func (f File) DowntimeOf(s Planned) Downtime {
 	hasNothingToRevert := s.Reverts && s.ID.Replaces() != "" && s.Cost.Replaced == 0
 	if hasNothingToRevert {
@@ -190,7 +190,7 @@ func joinWithCommasAndAnd(items []string) string {
 func (f File) Labels(s Planned) (marks []string) {
 	ofRollback := s.Reverts && f.Problem.To != cluster.Gossip
 	if !ofRollback && s.Number == f.firstWithoutRollback() {
-		s.NeedsApproval, s.Irreversible = true, true // in a plan of an earlier release too; see [Plan.StepsToRun]
+		s.NeedsApproval, s.Irreversible = true, true // also if the file does not say so; see [Plan.StepsToRun]
 	}
 	if s.NeedsApproval {
 		marks = append(marks, "needs approval")

@@ -13,7 +13,7 @@ import (
 
 // Limit returns the plan's --max-away, for [limit.Resolve]; zero means the spec's rollingUpdate.
 //
-// Releases 4a151cb and 6817821 stored their default as maxAway: 1. Such a plan says "1 at a time" and its fleet counted on that,
+// A plan without maxAwayBySpec has maxAway: 1 if no limit was given. Such a plan says "1 at a time" and its fleet counted on that,
 // so 1 is its limit.
 func (p Problem) Limit() limit.Amount {
 	switch {

@@ -17,7 +17,7 @@ func ManifestFacts(name string, manifest []byte, kopsVersion string) []Fact {
 	return SpecFacts(name, normalizeManifest(manifest), kopsVersion)
 }
 
-// FactsOf returns the facts of a current manifest, in the form that the plan recorded. Plans of the first release have
+// FactsOf returns the facts of a current manifest, in the form that the plan recorded. A stored plan may have
 // a digest of the raw bytes, whose line endings git and editors change.
 func (f File) FactsOf(manifest []byte) []Fact {
 	lf := bytes.ReplaceAll(manifest, []byte("\r\n"), []byte("\n"))
@@ -42,7 +42,7 @@ func (f File) ChangedFacts(now File, manifest []byte) []string {
 // SameOptions reports whether two plans were asked for with the same flags.
 func (f File) SameOptions(now File) bool {
 	a, b := f.Problem, now.Problem
-	// The first two releases stored their default as --max-away 1.
+	// A stored plan may have --max-away 1 for the default.
 	bothDefault := f.Model == firstModel && a.MaxAway == 1 && b.MaxAwayBySpec
 	return a.To == b.To && a.Via == b.Via && a.Endpoints == b.Endpoints && a.NoTemporaryChanges == b.NoTemporaryChanges && a.CreateBalancer == b.CreateBalancer &&
 		(bothDefault || a.Limit() == b.Limit())

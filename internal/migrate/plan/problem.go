@@ -61,7 +61,7 @@ type Problem struct {
 	// ResourceGroup is the cluster's on Azure, if the spec names one.
 	ResourceGroup string `json:"resourceGroup,omitempty"`
 
-	// ReadOnly has no effect. Plans of earlier releases have it for a state store in Swift, and their checksum covers it.
+	// ReadOnly has no effect. Stored plans may have it for a state store in Swift, and their checksum covers it.
 	ReadOnly bool `json:"readOnly,omitempty"`
 
 	// NoTemporaryChanges forbids steps whose effect lasts only while the plan runs.
@@ -145,7 +145,7 @@ type Problem struct {
 	KopsInstead kops.Release `json:"-"`
 
 	visitLimit     int  // most visits of an explorer; 0 means maxVisits
-	emptiesClassic bool // it is that of an earlier release's plan, whose step make-balancer takes the Classic Load Balancer's targets
+	emptiesClassic bool // it is that of a stored plan, whose step make-balancer takes the Classic Load Balancer's targets
 }
 
 // Options returns the options that the plan was made with, so that a later observation is modeled the same way.

@@ -10,7 +10,7 @@ import (
 )
 
 // StepsToRun returns the steps, with the first one that has no rollback marked as irreversible and as needing approval,
-// and with the reason added. A new plan stores its steps like that. An earlier release's plan may not, and its checksum
+// and with the reason added. A new plan stores its steps like that. A stored plan may lack that, and its checksum
 // forbids changing it.
 func (pl Plan) StepsToRun() []Planned {
 	i := pl.firstWithoutRollback() - 1

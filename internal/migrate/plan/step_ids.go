@@ -128,7 +128,7 @@ var stepTable = []stepTraits{
 
 	{id: StepWithdraw, usedIn: inAnyPlan, needsAPI: true, unobservable: true},
 	{id: StepRemovePolicy, usedIn: inAnyPlan, keepsTemplates: true, unobservable: true},
-	{id: StepPublish, unobservable: true}, // only in plans of earlier releases
+	{id: StepPublish, unobservable: true}, // only in stored plans
 	{id: StepKeepDNSController, usedIn: toNone | inRollback, needsAPI: true, keepsTemplates: true},
 	{id: StepAddPolicy, usedIn: inAnyPlan, keepsTemplates: true, unobservable: true},
 	{id: StepSetNone, usedIn: toNone | inRollback, summary: "set DNS mode None", edit: SpecEdit{Part: SpecDNSMode}, keepsTemplates: true},

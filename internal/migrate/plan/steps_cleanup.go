@@ -56,8 +56,8 @@ func (p *Problem) removeGossipIAMPermissionsStep() Step {
 }
 
 // closeGossipPortsStep returns the step with which a lab shows that nothing needs the gossip ports. kOps opens them between nodes in every
-// DNS mode (v1.36.2:pkg/model/awsmodel/firewall.go), so its next update would undo the step on a real cluster. There only plans of
-// earlier releases have it, and it does nothing.
+// DNS mode (v1.36.2:pkg/model/awsmodel/firewall.go), so its next update would undo the step on a real cluster. There only stored
+// plans have it, and it does nothing.
 func (p *Problem) closeGossipPortsStep() Step {
 	t := Step{
 		ID:            StepClosePorts,
@@ -94,7 +94,7 @@ func (p *Problem) deleteOldLaunchTemplateVersionsStep() Step {
 		}}},
 		phases: []transition{newPhase("the old launch template versions are deleted", func(_ *Problem, s *State) { s.OldTemplateVersionsExist = false })},
 
-		how: []string{"nothing to do on this cloud"}, // where only plans of earlier releases have the step
+		how: []string{"nothing to do on this cloud"}, // where only stored plans have the step
 	}
 	if p.Cloud == cluster.AWS {
 		t.how = []string{"ec2:ModifyLaunchTemplate: makes the current version of each launch template the default", "ec2:DeleteLaunchTemplateVersions: all older versions"}

@@ -67,8 +67,8 @@ func (p *Problem) allowDNSControllerPruningStep() Step {
 	}
 }
 
-// publishRecordStep returns the step that publishes the load balancer as a temporary gossip record. Only plans of
-// earlier releases have it; it is modeled so that those are refused with the reason, and can be rolled back.
+// publishRecordStep returns the step that publishes the load balancer as a temporary gossip record. Only stored
+// plans have it; it is modeled so that those are refused with the reason, and can be rolled back.
 func (p *Problem) publishRecordStep() Step {
 	return Step{
 		ID:        StepPublish,

@@ -81,7 +81,7 @@ func (r *Runner) beginAccount(ctx context.Context) error {
 		return kopsupdate.Save(ctx, r.env, forecast.Copies(), r.agreement.keptEdits(forecast), r.agreement.decisions(forecast))
 	}
 
-	// The journal lacks the agreement if an earlier release has begun the run. Every run must be able to end without that file.
+	// A journal may lack the agreement. Every run must be able to end without that file.
 	if agreement, err := ReadAgreement(ctx, r.config.Store, r.config.Plan); err == nil {
 		return reconcile.RecordDecisions(ctx, agreement.decisions(change.Forecast{}))
 	}

@@ -47,8 +47,8 @@ func (r *Runner) checkProbePods(ctx context.Context) error {
 	return nil
 }
 
-// checkUpgrade repeats the checks of muster plan, whose findings may have changed since and which a plan of an earlier release
-// has not had. It sets r.agreement, r.verdict and r.upgrade.
+// checkUpgrade repeats the checks of muster plan, whose findings may have changed since.
+// It sets r.agreement, r.verdict and r.upgrade.
 func (r *Runner) checkUpgrade(ctx context.Context) error {
 	if r.stored.Cloud == nil { // see verifyCloud
 		return nil
@@ -100,7 +100,7 @@ func (r *Runner) audit(ctx context.Context) error {
 
 		r.verdict = &v
 		r.reporter.Audited(v)
-		if v.Problem.DespiteTerraform != "" { // an earlier release made such plans unasked
+		if v.Problem.DespiteTerraform != "" { // a stored plan may have this although nobody has asked for it
 			r.reporter.Warn(v.Problem.TerraformRisk())
 		}
 	}

@@ -14,8 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
-// RevocationsPath is the URL path at which control-plane nodes exchange revocations. It takes POST. Earlier releases
-// answer 404.
+// RevocationsPath is the URL path at which control-plane nodes exchange revocations. It takes POST.
 const RevocationsPath = "/v1/revocations"
 
 // revocationList is the body of the request, with all that the client has, and of the response, with what the client lacks.

@@ -203,8 +203,8 @@ func (o *Operator) ensureTargetGroup(ctx context.Context, lb taggedBalancer, s s
 	return aws.ToString(created.TargetGroups[0].TargetGroupArn), nil
 }
 
-// tagForAdoption adds the tags by which kOps finds a target group (awstasks/targetgroup.go:118 and 149). Target groups
-// created by earlier Muster releases lack them. It refuses another cluster's target group.
+// tagForAdoption adds the tags by which kOps finds a target group (awstasks/targetgroup.go:118 and 149). One that a
+// run has created may lack them. It refuses another cluster's target group.
 func (o *Operator) tagForAdoption(ctx context.Context, arn string, s service, revision string) error {
 	var all map[string]map[string]string
 	err := o.await(ctx, "AWS shows the tags of "+arn, func(ctx context.Context) (_ bool, err error) {

@@ -17,7 +17,7 @@ import (
 )
 
 // tagSizes saves a group's minimum, desired and maximum size while they are changed, so that they survive a crash.
-// Earlier releases saved only the minimum, in tagMin.
+// A group may instead have tagMin, with only the minimum.
 const (
 	tagSizes = "muster.dev/sizes"
 	tagMin   = "muster.dev/min-size"
@@ -229,7 +229,7 @@ func (o *Operator) restoreSizes(ctx context.Context, group string, to sizes) err
 	return o.untagGroup(ctx, group, tagSizes)
 }
 
-// restoreMin restores a group's minimum size if an earlier release lowered it and was killed.
+// restoreMin restores a group's minimum size from tagMin, if it has that tag.
 func (o *Operator) restoreMin(ctx context.Context, g types.AutoScalingGroup) error {
 	value, saved := groupTag(g, tagMin)
 	size, err := strconv.ParseInt(value, 10, 32)

@@ -1,9 +1,8 @@
-// Package moved finds Muster's own objects at the location that earlier Muster releases used.
+// Package moved finds Muster's own objects at their legacy location, CLUSTER/muster.
 //
-// They are stored under CLUSTER/backups/muster, since `kops delete cluster` refuses a cluster with an unknown file but
-// deletes backups (v1.36.2:pkg/client/simple/vfsclientset/clientset.go, DeleteAllClusterState). Up to commit 4a151cb
-// they were under CLUSTER/muster. [Store] reads them there and moves them with the first write, unless an earlier
-// release holds the lock: then they stay where that release expects them.
+// They belong under CLUSTER/backups/muster, since `kops delete cluster` refuses a cluster with an unknown file but
+// deletes backups (v1.36.2:pkg/client/simple/vfsclientset/clientset.go, DeleteAllClusterState). [Store] reads them at both
+// places, and moves them with the first write. While the legacy lock is held, they stay where its holder expects them.
 package moved
 
 import (
@@ -19,7 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
 
-// Store is a store whose clusters may have objects of an earlier muster.
+// Store is a store whose clusters may have legacy objects.
 type Store struct {
 	store.Store
 
@@ -34,12 +33,12 @@ type original struct {
 	version store.Version
 }
 
-// New wraps st so that Muster's objects are also found at the keys of earlier releases, and moved on the first write.
+// New wraps st so that Muster's objects are also found at the legacy keys, and moved on the first write.
 func New(st store.Store) *Store {
 	return &Store{Store: st, migrated: make(map[string]bool), copies: make(map[original]store.Version)}
 }
 
-// legacyKey returns the key or prefix that earlier releases used for one of Muster's own; ok is false for any other
+// legacyKey returns the legacy key or prefix of one of Muster's own; ok is false for any other
 // key.
 func legacyKey(key string) (place, cluster string, ok bool) {
 	cluster, rest, _ := strings.Cut(key, "/")
@@ -50,7 +49,7 @@ func legacyKey(key string) (place, cluster string, ok bool) {
 	return cluster + "/" + then + strings.TrimPrefix(rest, now), cluster, true
 }
 
-// Get reads the object at key. If one of Muster's own is missing, it tries the key that earlier releases used.
+// Get reads the object at key. If one of Muster's own is missing, it tries the legacy key.
 func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	o, err := s.Store.Get(ctx, key)
 	place, cluster, own := legacyKey(key)
@@ -63,7 +62,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	return o, err
 }
 
-// List returns the sorted keys below prefix, including Muster's objects that are still where earlier releases put them.
+// List returns the sorted keys below prefix, including Muster's objects that are still at the legacy keys.
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	keys, err := s.Store.List(ctx, prefix)
 	place, cluster, own := legacyKey(prefix)
@@ -77,7 +76,7 @@ func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return sortedUnique(keys), err
 }
 
-// Names returns the sorted names directly below prefix, including those still where earlier Muster releases put them.
+// Names returns the sorted names directly below prefix, including those still at the legacy keys.
 func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	names, err := s.Store.Names(ctx, prefix)
 	place, cluster, own := legacyKey(prefix)
@@ -93,7 +92,7 @@ func sortedUnique(keys []string) []string {
 	return slices.Compact(keys)
 }
 
-// Put writes the object if its version is was. For Muster's own, it first moves those of earlier releases, if it can.
+// Put writes the object if its version is was. For Muster's own, it first moves the legacy objects, if it can.
 func (s *Store) Put(ctx context.Context, key string, data []byte, was store.Version) (store.Version, error) {
 	key, was, err := s.prepareWrite(ctx, key, was)
 	if err != nil {
@@ -102,7 +101,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, was store.Vers
 	return s.Store.Put(ctx, key, data, was)
 }
 
-// Delete removes the object if its version is was. For Muster's own, it first tries to move earlier releases' objects.
+// Delete removes the object if its version is was. For Muster's own, it first tries to move the legacy objects.
 func (s *Store) Delete(ctx context.Context, key string, was store.Version) error {
 	key, was, err := s.prepareWrite(ctx, key, was)
 	if err != nil {
@@ -111,14 +110,14 @@ func (s *Store) Delete(ctx context.Context, key string, was store.Version) error
 	return s.Store.Delete(ctx, key, was)
 }
 
-// hasMovedLegacyObjects reports whether s has moved a cluster's objects from the keys of earlier Muster releases.
+// hasMovedLegacyObjects reports whether s has moved a cluster's objects from the legacy keys.
 func (s *Store) hasMovedLegacyObjects(cluster string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.migrated[cluster]
 }
 
-// prepareWrite moves the cluster's objects from the keys of earlier Muster releases if it can, and returns the key to
+// prepareWrite moves the cluster's objects from the legacy keys if it can, and returns the key to
 // write and the version to expect there.
 func (s *Store) prepareWrite(ctx context.Context, key string, was store.Version) (string, store.Version, error) {
 	before, cluster, own := legacyKey(key)
@@ -146,7 +145,7 @@ func (s *Store) prepareWrite(ctx context.Context, key string, was store.Version)
 	return key, was, nil
 }
 
-// isLegacyLockHeld reports whether an earlier muster holds the cluster's lock.
+// isLegacyLockHeld reports whether a process holds the cluster's lock at its legacy key.
 func (s *Store) isLegacyLockHeld(ctx context.Context, cluster string) (bool, error) {
 	o, err := s.Store.Get(ctx, cluster+"/muster/lock")
 	if errors.Is(err, store.ErrNotFound) {

@@ -45,7 +45,7 @@ func (d *driver) cleanUpOpenActions(ctx context.Context) (cleaned bool, err erro
 		}
 		cleaned = true
 	}
-	// A roll is cleaned up even if it is not open: earlier releases journaled only its replacements.
+	// A roll is cleaned up even if it is not open: a journal may have only its replacements.
 	if i := slices.IndexFunc(actions, func(a Action) bool { return a.Roll != nil }); i >= 0 {
 		roller, _ := d.newRoller(s, actions[i], &outputLog{progress: d.Progress})
 		return true, d.abandonAction(ctx, s, actions[i], roller.CleanUp, RollCleanupTimeout)

@@ -22,8 +22,8 @@ const (
 	recoveryProbes = 20
 )
 
-// downtime returns the API downtime that a step is expected to cause. It does not read [plan.Planned.Downtime], which plans
-// and journals of earlier releases lack.
+// downtime returns the API downtime that a step is expected to cause. It does not read [plan.Planned.Downtime], which a
+// stored plan or journal may lack.
 func (d *driver) downtime(s plan.Planned) plan.Downtime { return d.Plan.Problem.Downtime(s.ID) }
 
 // expectsDowntime reports whether a probe source is expected to lose the API during a step.

@@ -12,10 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
 
-// Earlier releases published a temporary gossip record. Current plans do not; this file removes a record that an
-// earlier release left behind.
-
-// temporaryRecord is what an earlier release stored about its temporary gossip record.
+// temporaryRecord is bridge.json, which lists the API addresses that a run has published in gossip. No new plan publishes any.
 type temporaryRecord struct {
 	Names []string     `json:"names,omitempty"`
 	Addrs []netip.Addr `json:"addresses,omitempty"`
@@ -26,24 +23,22 @@ type temporaryRecord struct {
 // mayExist reports whether the record may still be in the gossip mesh.
 func (r temporaryRecord) mayExist() bool { return len(r.Names) > 0 || r.Leaving }
 
-// recordKey is where an older Muster noted the API addresses that it published in gossip.
 func (k Keeper) recordKey() string {
 	return store.Paths(k.env.Problem.Cluster).Muster("kops", "bridge.json")
 }
 
-// readRecord reads from the state store which API addresses an older Muster published in gossip.
 func (k Keeper) readRecord(ctx context.Context) (h temporaryRecord, err error) {
 	err = k.env.ReadJSON(ctx, step.Record{Key: k.recordKey()}, &h)
 	return h, err
 }
 
-// HasTemporaryRecord reports whether an earlier release has published a record, and has not begun to withdraw it.
+// HasTemporaryRecord reports whether a run has published a record, and has not begun to withdraw it.
 func (k Keeper) HasTemporaryRecord(ctx context.Context) (bool, error) {
 	r, err := k.readRecord(ctx)
 	return len(r.Names) > 0, err
 }
 
-// withdrawRecord has dns-controller overwrite the API addresses that an older Muster gossiped.
+// withdrawRecord has dns-controller overwrite the API addresses that a run has published.
 func (k Keeper) withdrawRecord(ctx context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	now, err := k.readRecord(ctx)
 	if err != nil || !now.mayExist() && !w.IncludeDone {

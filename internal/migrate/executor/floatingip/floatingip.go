@@ -52,7 +52,7 @@ func Wrap(steps step.Table, env *step.Env, c Config, endpoints endpointcheck.Che
 		addAgent.Needs = []string{"new nodes download muster-agent, and this build of Muster is not a published release; " +
 			"use a release, or pass --agent-url and --agent-sha256"}
 	}
-	// Earlier releases published the floating IPs as a temporary gossip record, without a separate step.
+	// A run may have published the floating IPs as a temporary gossip record, although its plan has no step for that.
 	withdraw := withTitle("remove the temporary gossip record", steps[plan.StepWithdraw])
 	handOver := step.Step{Actions: f.handOver, Changes: step.Always(daemonSetChanges(reconcile.Delete)[0])}
 

@@ -112,7 +112,7 @@ func (f manager) reserveAndAddPolicy(ctx context.Context, groups []cloud.Group, 
 	return f.env.WriteJSON(ctx, step.Record{Key: f.reservationsKey()}, all)
 }
 
-// checkBlockers repeats the planner's checks, since an earlier release may have made the plan, and dry-runs
+// checkBlockers repeats the planner's checks, since the plan may have been made without them, and dry-runs
 // the edit of the instance groups.
 func (f manager) checkBlockers(ctx context.Context, w step.Snapshot) error {
 	if blockers := problem.FloatingIPBlockers(w.Spec, w.Cloud, f.env.ShellWithPreviousKops()); len(blockers) > 0 {

@@ -52,8 +52,8 @@ func (e *Executor) etcdPinChanges(ctx context.Context, _ step.Snapshot, s plan.P
 	return all, err
 }
 
-// applyEtcdPin makes sure that kOps has applied the pin before a migration replaces the control plane. It has not in a run that an
-// earlier release of Muster began, or if a pipeline has replaced the spec and updated the cluster.
+// applyEtcdPin makes sure that kOps has applied the pin before a migration replaces the control plane. It has not in a run that
+// began without a pin, or if a pipeline has replaced the spec and updated the cluster.
 func (e *Executor) applyEtcdPin(ctx context.Context, r replace.Run) error {
 	if r.Step.Reverts || r.Step.ID.Replaces() != cluster.RoleControlPlane {
 		return nil

@@ -115,7 +115,7 @@ func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, erro
 	for _, s := range p.Starts {
 		s.State.WorkersTemporaryPolicy, s.State.ControlPlaneTemporaryPolicy = temporarypolicy.Find(e.env, seen)
 		s.State.EndpointsVerified = proven && (s.State.NLBServesAPI && s.State.NLBServesKopsController || e.env.Problem.ManagesFloatingIPs())
-		s.State.TemporaryRecord = hasRecord && !e.env.Problem.ManagesFloatingIPs() // left by an earlier release; see floatingip.Wrap
+		s.State.TemporaryRecord = hasRecord && !e.env.Problem.ManagesFloatingIPs() // see floatingip.Wrap
 		w.States = append(w.States, s.State)
 	}
 	w.States = e.dnsController.AddProtection(ctx, w.States)

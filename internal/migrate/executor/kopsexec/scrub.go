@@ -22,7 +22,7 @@ func (e *Executor) deleteOldTemplateVersions(_ context.Context, w step.Snapshot,
 		if g.Template.Older == 0 && !w.IncludeDone || g.Template.ID == "" || g.Karpenter {
 			continue
 		}
-		if !e.env.OnAWS() { // an earlier release may have begun this action, and waited for the operator
+		if !e.env.OnAWS() { // a journal may have this action open, waiting for the operator
 			if w.IncludeDone {
 				all = append(all, reconcile.Action{ID: "templates/" + g.Name})
 			}

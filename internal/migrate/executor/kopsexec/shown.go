@@ -67,7 +67,7 @@ func (e *Executor) checkUpdate(ctx context.Context, edits preview.Edits, logf fu
 }
 
 // awaitReplacedNodes extends each step that follows the replacement of a role's nodes, and that updates the cluster or needs those nodes
-// up to date. If the operator has allowed a change of their launch template, or an earlier release has made one, the step waits until
+// up to date. If the operator has allowed a change of their launch template, or a run without previews has made one, the step waits until
 // they are replaced again. No later step of the plan would do that.
 func (e *Executor) awaitReplacedNodes(steps step.Table) {
 	for id, s := range steps {

@@ -23,7 +23,7 @@ func (e *Executor) assembleSteps(floatingIPs floatingip.Config) step.Table {
 		plan.StepPreserveHosts:   {Actions: e.preserveHosts},
 		plan.StepUnpreserveHosts: {Actions: e.unpreserveHosts},
 		plan.StepScrub:           {Actions: e.deleteOldTemplateVersions, Changes: e.scrubChanges},
-		plan.StepClosePorts:      {}, // which only plans of earlier releases have
+		plan.StepClosePorts:      {}, // which only stored plans have
 	}
 	for _, more := range []step.Table{
 		updater{e.env, e.replacer}.steps(), loadbalancer.Steps(e.env), temporarypolicy.Steps(e.env), e.endpoints.Steps(), e.dnsController.Steps(), e.replacer.Steps(),

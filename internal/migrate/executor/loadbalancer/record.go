@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// record is what a run stores about the load balancers, beside its journal. The runs of earlier releases have none.
+// record is what a run stores about the load balancers, beside its journal. A run need not have one.
 type record struct {
 	// Before has, for each step that opens a way to the API, what there was before it. A rollback returns to that.
 	Before map[plan.StepID]cloud.APIAccess `json:"before,omitempty"`

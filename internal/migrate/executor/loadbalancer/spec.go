@@ -28,7 +28,7 @@ func EditSpec(ctx context.Context, env *step.Env, id plan.StepID, logf func(stri
 // pendingEdits returns the objects that lack a change of a step, with their new contents and current versions.
 func pendingEdits(ctx context.Context, env *step.Env, w step.Snapshot, id plan.StepID) (left []store.Object, _ error) {
 	p := env.Problem
-	if p.Classic == nil { // the plan of an earlier release
+	if p.Classic == nil { // a stored plan may lack the field
 		if p.Classic = problem.ClassicOf(w.Spec, w.Cloud); p.Classic != nil {
 			p.Classic.InSANs = false // this run may have added it
 		}

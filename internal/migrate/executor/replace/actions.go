@@ -147,7 +147,7 @@ func (r *Replacer) RebuildRoll(w step.Snapshot, s plan.Planned) []reconcile.Acti
 	return []reconcile.Action{r.rollingReplacementAction(s, nil)}
 }
 
-// IsRollAction reports whether an action is a roll or a part of one. Journals of earlier releases have other kinds than today's.
+// IsRollAction reports whether an action is a roll or a part of one. A journal may have an action for each part.
 func IsRollAction(s plan.Planned, b reconcile.UnverifiedAction) bool {
 	kind, _, _ := strings.Cut(b.ID, "/")
 	return s.ID.Replaces() != "" && slices.Contains([]string{runstate.RollID, "replace", "join", "delete", "warm-pool"}, kind)

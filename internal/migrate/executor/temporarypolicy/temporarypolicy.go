@@ -96,7 +96,7 @@ func (p temporaryPolicy) add(_ context.Context, w step.Snapshot, _ plan.Planned)
 		}
 		id := "policy/" + role
 		if roles[role] == cluster.RoleNode {
-			id = "policy" // as in the journals of earlier releases
+			id = "policy" // which is the ID that journals have for the workers' role
 		}
 		all = append(all, reconcile.Action{
 			ID: id, What: "add a temporary IAM policy to " + role, Writes: document,

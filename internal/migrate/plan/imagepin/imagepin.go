@@ -28,7 +28,7 @@ import (
 const (
 	// Annotation has the group's own spec.image.
 	Annotation = "muster.dev/pinned-image"
-	// pinAnnotation has the spec.image that Muster has set. Release 02d3878 did not write it, and always set an AMI's ID.
+	// pinAnnotation has the spec.image that Muster has set. A pin without it is an AMI's ID.
 	pinAnnotation = "muster.dev/pinned-image-to"
 )
 

@@ -75,7 +75,7 @@ func AfterRollback(pl plan.Plan, kept int, now Current) (Changes, error) {
 		switch {
 		case i < kept:
 		case id.CreatesLoadBalancer() && pl.Problem.ReplacesClassic():
-			id = plan.StepRestoreClassic // which the plans of earlier releases do not name
+			id = plan.StepRestoreClassic // which a stored plan need not name
 		case !id.CreatesLoadBalancer() || !c.hasNewBalancer():
 			id = s.Undo
 		}

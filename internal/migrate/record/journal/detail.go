@@ -71,11 +71,11 @@ type BegunDetail struct {
 	Nodes []Machine `json:"nodes,omitempty"`
 	// Failing is what failed cluster validation before the first pass.
 	Failing []Failure `json:"failing,omitempty"`
-	// Identity is the cluster that this start was verified against; zero for a lab, and in journals of earlier releases.
+	// Identity is the cluster that this start was verified against; zero for a lab. A journal may lack it.
 	Identity Identity `json:"identity,omitzero"`
 	// Flags are those of the command line that a resume uses again.
 	Flags []Flag `json:"flags,omitempty"`
-	// RecordsStates means that the process journals the states that make a stop urgent. Earlier releases do not.
+	// RecordsStates means that the process journals the states that make a stop urgent. Without it, they are inferred.
 	RecordsStates bool `json:"recordsStates,omitempty"`
 }
 
@@ -128,7 +128,7 @@ type IntentDetail struct {
 	Node     string `json:"node,omitempty"`
 	Canary   bool   `json:"canary,omitempty"`
 	Replaces int    `json:"replaces,omitempty"`
-	// Manual says that the operator does it, and the run only checks. Earlier releases did not record it.
+	// Manual says that the operator does it, and the run only checks. A journal may lack it.
 	Manual bool `json:"manual,omitempty"`
 }
 
@@ -179,7 +179,7 @@ type NoteDetail struct {
 // holding, paused, aborted or interrupted.
 type EndedDetail struct {
 	Why string `json:"why,omitempty"`
-	// Cause is the kind of Why in a run that has stopped. Earlier releases did not record it.
+	// Cause is the kind of Why in a run that has stopped. A journal may lack it.
 	Cause string `json:"cause,omitempty"`
 	// Workloads are those whose pods have not come back, if that is the cause.
 	Workloads []Workload `json:"workloads,omitempty"`

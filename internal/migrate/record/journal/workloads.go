@@ -32,7 +32,7 @@ type Comparison struct {
 	At       time.Time `json:"at"`
 	Total    int       `json:"total"`
 	AsBefore int       `json:"asBefore"`
-	// Short are the others. Earlier releases have stored only the first hundred.
+	// Short are the others. A journal may have only the first hundred.
 	Short []Workload `json:"short,omitempty"`
 	// NotChecked says why the numbers are unknown; usually empty.
 	NotChecked string `json:"notChecked,omitempty"`

@@ -89,7 +89,7 @@ func (p *Position) trackStates(f plan.File, e journal.Entry) error {
 	case replacesControlPlane && (isValidation(e) || e.Kind == journal.Outcome && e.Result == ResultDone):
 		set(ControlPlaneDegraded, false)
 	case !p.RecordsStates && e.Action != "" && (e.Kind == journal.Intent || e.Kind == journal.Outcome):
-		// The journal of an earlier release tells only which action is unfinished.
+		// A journal without states tells only which action is unfinished.
 		isCutShort := !slices.Contains([]string{ResultDone, EndedWaiting, EndedPaused}, e.Result)
 		set(ManualStep, e.Result == EndedWaiting)
 		if p.StepInProgress().ChangesTemplates() != "" {

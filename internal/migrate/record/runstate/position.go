@@ -158,7 +158,7 @@ type OpenAction struct {
 	journal.IntentDetail
 }
 
-// OpenReplacements returns the open actions that replace a node. Earlier releases journaled a canary's launch as one that replaces nothing.
+// OpenReplacements returns the open actions that replace a node. A journal may have a canary's launch as one that replaces nothing.
 func (p *Position) OpenReplacements() (all []OpenAction) {
 	for _, e := range p.Open {
 		if i := (journal.IntentDetail{}); e.Decode(&i) == nil && i.Node != "" && i.Replaces > 0 {

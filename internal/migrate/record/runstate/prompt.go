@@ -28,7 +28,7 @@ type ApprovalPrompt struct {
 	Replaced NodeCount `json:"replaced"`
 	// Verified are the checks that have passed since the last node was replaced, oldest first.
 	Verified []PassedCheck `json:"verified"`
-	// Workloads compares the workloads with what they were before the run. It is nil in a lab, and if an earlier release began the run.
+	// Workloads compares the workloads with what they were before the run. It is nil in a lab, and if the run has no census.
 	Workloads *journal.Comparison `json:"workloads,omitempty"`
 	// GivenUp are the workloads that the run has gone on without.
 	GivenUp []journal.Workload `json:"givenUp,omitempty"`
