@@ -228,7 +228,7 @@ func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error 
 func printAudit(s console.Streams, r audit.Report, o auditOptions, exitNote string) error {
 	switch o.output {
 	case "json":
-		return console.WriteJSONUnescaped(s.Out, r)
+		return console.WriteJSON(s.Out, r)
 	case "sarif":
 		data, err := render.SARIF(r, daemon.Version())
 		if err != nil {

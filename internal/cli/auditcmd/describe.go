@@ -67,7 +67,7 @@ AWS_ENDPOINT_URL, S3_ENDPOINT, HCLOUD_TOKEN and so on.
 				d.Calls = seen.Cloud.Calls
 			}
 			if output == "json" {
-				return console.WriteJSONUnescaped(s.Out, d)
+				return console.WriteJSON(s.Out, d)
 			}
 			if err := printDescription(s, d); err != nil || d.Deadline == "" {
 				return err

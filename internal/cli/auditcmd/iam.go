@@ -95,7 +95,7 @@ var verdictFormats = map[policy.Verdict]string{
 // reportProof prints whether the policy in file newer is a subset of older, and returns an error unless it is.
 func reportProof(s console.Streams, newer, older string, proof policy.Proof, output string) error {
 	if output == "json" {
-		if err := console.WriteJSONUnescaped(s.Out, proof); err != nil {
+		if err := console.WriteJSON(s.Out, proof); err != nil {
 			return err
 		}
 	} else {
@@ -154,7 +154,7 @@ Exit codes:
 // reportDiff prints how the policies in two files differ, and returns an error unless they allow the same.
 func reportDiff(s console.Streams, d iam.Difference, files []string, output string) error {
 	if output == "json" {
-		if err := console.WriteJSONUnescaped(s.Out, d); err != nil {
+		if err := console.WriteJSON(s.Out, d); err != nil {
 			return err
 		}
 	} else {

@@ -174,7 +174,7 @@ Exit codes:
 func reportComparison(s console.Streams, roleOrFile string, c iam.Comparison, output string) error {
 	err := error(nil)
 	if output == "json" {
-		err = console.WriteJSONUnescaped(s.Out, c)
+		err = console.WriteJSON(s.Out, c)
 	} else {
 		err = printComparison(s, roleOrFile, c)
 	}

@@ -86,7 +86,7 @@ func (o termsOptions) facts(in *audit.Input) (f iam.Facts, err error) {
 
 func printRoleComparisons(s console.Streams, all []roleComparison, gaps []cloud.Gap, output string) error {
 	if output == "json" {
-		return console.WriteJSONUnescaped(s.Out, all)
+		return console.WriteJSON(s.Out, all)
 	}
 	for _, r := range all {
 		if err := printComparison(s, r.Role, r.Comparison); err != nil {

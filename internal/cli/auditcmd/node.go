@@ -39,7 +39,7 @@ func auditBinariesForUnmaintainedModules(ctx context.Context, s console.Streams,
 		_, err = s.Out.Write(data)
 		return err
 	case "json":
-		if err := console.WriteJSONUnescaped(s.Out, r); err != nil {
+		if err := console.WriteJSON(s.Out, r); err != nil {
 			return err
 		}
 	default:

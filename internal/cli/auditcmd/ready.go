@@ -11,7 +11,7 @@ import (
 func reportReady(s console.Streams, r readiness, o auditOptions) error {
 	if o.output != "json" {
 		printKopsUpgradeReadiness(s, r, o)
-	} else if err := console.WriteJSONUnescaped(s.Out, r); err != nil {
+	} else if err := console.WriteJSON(s.Out, r); err != nil {
 		return err
 	}
 	if !r.Ready {

@@ -15,17 +15,8 @@ func CheckOutput(output string, formats ...string) error {
 	return Usagef("-o %q; want %s", output, strings.Join(formats, ", "))
 }
 
-// WriteJSON writes v as indented JSON, with <, > and & escaped as package
-// encoding/json has it.
+// WriteJSON writes v as indented JSON, with <, > and & as they are.
 func WriteJSON(w io.Writer, v any) error {
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", "  ")
-	return enc.Encode(v)
-}
-
-// WriteJSONUnescaped is [WriteJSON] with <, > and & as they are. Commands keep to the
-// one or the other, so that scripts that compare their output find it unchanged.
-func WriteJSONUnescaped(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
 	enc.SetEscapeHTML(false)

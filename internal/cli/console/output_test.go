@@ -57,15 +57,11 @@ func TestCheckOutput(t *testing.T) {
 	}
 }
 
-func TestJSONIsEscapedOrNot(t *testing.T) {
-	for _, tt := range []struct {
-		write func(io.Writer, any) error
-		want  string
-	}{{WriteJSON, "{\n  \"a\": \"\\u003cb\\u003e\"\n}\n"}, {WriteJSONUnescaped, "{\n  \"a\": \"<b>\"\n}\n"}} {
-		var got strings.Builder
-		if err := tt.write(&got, map[string]string{"a": "<b>"}); err != nil || got.String() != tt.want {
-			t.Errorf("got %q, %v; want %q", got.String(), err, tt.want)
-		}
+func TestJSONIsNotEscapedForHTML(t *testing.T) {
+	const want = "{\n  \"a\": \"<b>\"\n}\n"
+	var got strings.Builder
+	if err := WriteJSON(&got, map[string]string{"a": "<b>"}); err != nil || got.String() != want {
+		t.Errorf("got %q, %v; want %q", got.String(), err, want)
 	}
 }
 

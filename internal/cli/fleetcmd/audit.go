@@ -72,7 +72,7 @@ func auditFleet(ctx context.Context, s console.Streams, cfg inventory.Config, ou
 	}
 	switch output {
 	case "json":
-		err = console.WriteJSONUnescaped(s.Out, map[string]any{"clusters": rows})
+		err = console.WriteJSON(s.Out, map[string]any{"clusters": rows})
 	case "csv":
 		err = writeAuditCSV(s.Out, rows)
 	case "html":

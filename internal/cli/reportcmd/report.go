@@ -187,7 +187,7 @@ func renderReport(m report.Migration, format string) ([]byte, error) {
 		return []byte(m.Text()), nil
 	}
 	var b bytes.Buffer
-	err := console.WriteJSONUnescaped(&b, m)
+	err := console.WriteJSON(&b, m)
 	return b.Bytes(), err
 }
 
