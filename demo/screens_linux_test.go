@@ -72,13 +72,16 @@ func TestTheDemoInATerminal(t *testing.T) {
 	wantOnScreen(t, term.Lines(), `^PLAN `, `4\. Clean up`, `^BEFORE YOU START`, `Muster first edits 1 spec`, `Every pod restarts\. Do not run kops update`, toStart)
 	term.Type(clusterName + "\n")
 	term.Expect(aboutAWorkload)
+	if text := term.String(); strings.Contains(text, "Kept in the spec") || strings.Count(text, "cannot move") != 1 {
+		t.Errorf("the answer or the stop is told twice:\n%s", text)
+	}
 	wantOnScreen(t, term.Lines(), `^Stopped in step 7`, `^Deployment shop/reports +3 of 3`, `not\s+found`, `^  retry `, `^  ignore `, `^  stop `, aboutAWorkload)
 	if screen := strings.Join(term.Lines(), "\n"); strings.Count(screen, "registry.example.com") != 1 {
 		t.Errorf("the reason is not on the screen once:\n%s", screen)
 	}
 	term.Type("retry\n")
 	term.Expect(`/later\]$`)
-	wantOnScreen(t, term.Lines(), `^Both workloads have their pods, as before the run`, `Kept in the spec.*spec\.maxSize`, `/later\]$`)
+	wantOnScreen(t, term.Lines(), `^atlas\.k8s\.local: Waiting for approval`, `^Both workloads have their pods, as before the run`, `/later\]$`)
 	term.Type("later\n")
 
 	term.Answer(whichCommand, "rollback")
@@ -129,6 +132,7 @@ func TestEachAnswerAboutAWorkloadThatCannotStart(t *testing.T) {
 	term.Answer(aboutAWorkload, "retry")
 	term.Answer(aboutAWorkload, "stop")
 	term.Expect(whichCommand)
+	wantOnScreen(t, term.Lines(), `^muster: stopped in step 7`, `^This is not urgent`, `^  roll back `)
 	wantInOrder(t, term.String(), "This is not urgent", "without it muster migrate", "--ignore-pod shop/deployment/reports")
 
 	term.Type("migrate\n")

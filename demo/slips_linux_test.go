@@ -123,7 +123,7 @@ func TestAMistypedNameLosesNoAnswer(t *testing.T) {
 
 	d.Answer(aboutAWorkload, "retry")
 	d.Expect(anApproval)
-	wantOnScreen(t, d.Lines(), `Kept in the spec.*spec\.maxSize`, anApproval)
+	wantInOrder(t, d.String(), "edited spec.maxSize of instance group nodes")
 }
 
 func TestTheCommandsOfADryRunLeadThroughTheTrialAndThePrompt(t *testing.T) {

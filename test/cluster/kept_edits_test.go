@@ -47,7 +47,7 @@ func TestKeptEditsOfAddonsAreInPlaceThroughout(t *testing.T) {
 	oldImages := s.addonImages()
 	launches := s.checkEditsAtEachLaunch(edits)
 
-	approval := s.answerEverything("keep")
+	s.answerEverything("keep")
 	s.wantAddonEdits(edits, true)
 	if s.addonImages() == oldImages || launches() == 0 {
 		t.Fatalf("the migration has upgraded no add-on, or launched no worker (%d)", launches())
@@ -75,7 +75,7 @@ func TestKeptEditsOfAddonsAreInPlaceThroughout(t *testing.T) {
 		t.Error("the second migration has upgraded no add-on, or launched no worker")
 	}
 
-	for screen, text := range map[string]string{"approval": approval, "rollback": rolledBack, "last screen": lastScreen, "report": s.do(0, "report", "cluster")} {
+	for screen, text := range map[string]string{"rollback": rolledBack, "last screen": lastScreen, "report": s.do(0, "report", "cluster")} {
 		text = oneLine(text)
 		saysKept := accountOfKeptMTU.MatchString(text)
 		if !saysKept || strings.Contains(text, "Given up") || strings.Contains(text, "Not restored") || strings.Contains(text, secretValue) {

@@ -157,6 +157,7 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	term.Answer(`^Delete old launch template versions\?`, "yes")
 	term.Expect(`^Done: `)
 	term.WantExit(0)
+	wantOneScreenFrom(t, "Done: ", term.Lines())
 	s.wantReplaced(before, cluster.RoleNode)
 	s.wantReplaced(before, cluster.RoleControlPlane)
 	s.nothingGossips()
@@ -165,9 +166,15 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 // wantOneScreen checks that the plan and its question fit 80 columns and 24 rows, with some texts between them.
 func wantOneScreen(t *testing.T, lines []string, texts ...string) {
 	t.Helper()
-	at := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "PLAN") })
+	wantOneScreenFrom(t, "PLAN", lines, texts...)
+}
+
+// wantOneScreenFrom is [wantOneScreen] for the screen whose first line has a prefix.
+func wantOneScreenFrom(t *testing.T, prefix string, lines []string, texts ...string) {
+	t.Helper()
+	at := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, prefix) })
 	if at < 0 || len(lines[at:]) > 24 || slices.ContainsFunc(lines[at:], func(line string) bool { return utf8.RuneCountInString(line) > ptytest.Columns }) {
-		t.Fatalf("the plan does not fit one screen:\n%s", strings.Join(lines, "\n"))
+		t.Fatalf("what begins with %q does not fit one screen:\n%s", prefix, strings.Join(lines, "\n"))
 	}
 	for _, text := range texts {
 		if screen := strings.Join(lines[at:], "\n"); !strings.Contains(screen, text) {

@@ -61,8 +61,8 @@ func TestEditsThatWereGivenUpAreRestoredOnAnotherMachine(t *testing.T) {
 	oldImages := s.addonImages()
 
 	approval := s.answerEverything("change")
-	s.do(0, "approve")
-	lastScreen := s.migrateUntil("")
+	s.wantOutput(approval, savedEditsCommand)
+	lastScreen := s.approveEverything()
 	s.wantAddonEdits(edits, false)
 	upgradedImages := s.addonImages()
 	if upgradedImages == oldImages {
@@ -75,7 +75,7 @@ func TestEditsThatWereGivenUpAreRestoredOnAnotherMachine(t *testing.T) {
 	s.Setenv("XDG_CACHE_HOME", t.TempDir())
 	s.do(0, "report", "cluster", "-o", "report.html")
 	for screen, text := range map[string]string{
-		"approval": approval, "last screen": lastScreen, "report": s.do(0, "report", "cluster"),
+		"last screen": lastScreen, "report": s.do(0, "report", "cluster"),
 		"report as JSON": s.do(0, "report", "cluster", "-o", "json"), "report as HTML": s.typeLine(0, "cat report.html"),
 	} {
 		if !strings.Contains(text, "kube-system/cilium-config") || !strings.Contains(text, savedEditsCommand) || strings.Contains(text, secretValue) {
@@ -113,11 +113,27 @@ func (s *setup) answerEverything(answer string) string {
 
 	term.Expect(`/later\]$`)
 	lines := term.Lines()
+	wantOneScreenFrom(s.T, s.name+": Waiting for approval", lines)
 	term.Type("later\n")
 	term.WantExit(3)
 
 	s.Log(term.String())
 	return strings.Join(lines[len(lines)-24:], "\n")
+}
+
+// approveEverything continues a migration in a terminal, and returns its last screen.
+func (s *setup) approveEverything() string {
+	term := s.inTerminal(slices.Concat([]string{"migrate"}, quickly)...)
+	for !strings.HasPrefix(term.Expect(`/later\]$|^Done: `), "Done: ") {
+		term.Type("yes\n")
+	}
+	term.WantExit(0)
+
+	s.Log(term.String())
+	wantOneScreenFrom(s.T, "Done: ", term.Lines())
+
+	_, lastScreen, _ := strings.Cut(term.String(), "\nDone: ")
+	return strings.ReplaceAll(lastScreen, "\\\n", "") // as a shell joins the lines of a command
 }
 
 func (s *setup) wantAddonEdits(edits []addonEdit, inPlace bool) {

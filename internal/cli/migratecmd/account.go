@@ -27,8 +27,9 @@ func (f *runFlags) restoreEditsTasks(a runstate.Account, run string) []task {
 	return []task{newTask(a.DescribeSaved(), runstate.SavedEditsCommand(f.Shell(), run))}
 }
 
-// cautionAboutDecisions sums up the account with which a migration would begin. Its details name everything.
-func cautionAboutDecisions(a runstate.Account) caution {
+// cautionAboutDecisions sums up the account with which a migration would begin. Its details name everything, unless the operator has
+// just decided it all in answers to questions.
+func (m *migration) cautionAboutDecisions(a runstate.Account) caution {
 	var parts []string
 	if len(a.Kept) > 0 {
 		specs := lists.Union(nil, lists.Map(a.Kept, func(d runstate.Decision) string { return d.Subject }))
@@ -44,9 +45,10 @@ func cautionAboutDecisions(a runstate.Account) caution {
 		parts = append(parts, "the migration makes "+humanize.Count(len(a.GivenUp), "other change"))
 	}
 
-	return caution{
-		severity: audit.High, staysOnScreen: true,
-		text:    "As you have decided, " + strings.Join(parts, ", and "),
-		details: strings.Join(a.Lines(0), " "),
+	c := caution{severity: audit.High, staysOnScreen: true, text: "As you have decided, " + strings.Join(parts, ", and ")}
+	if m.accept != "" {
+		c.details = strings.Join(a.Lines(0), " ")
 	}
+
+	return c
 }

@@ -15,7 +15,9 @@ import (
 
 func TestTheOperatorsDecisionsStayOnTheScreenWithTheQuestion(t *testing.T) {
 	account := runstate.Account{Decisions: runstate.Decisions{GivenUp: []runstate.Decision{{Subject: "ConfigMap/kube-system/cilium-config", Field: "data.mtu"}}}}
-	cautions := []caution{cautionAboutDecisions(account)}
+	m := new(migration)
+	m.accept = "accept.yaml"
+	cautions := []caution{m.cautionAboutDecisions(account)}
 	for range 12 {
 		cautions = append(cautions, caution{severity: audit.High, text: strings.Repeat("A warning. ", 12)})
 	}

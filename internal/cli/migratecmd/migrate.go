@@ -11,10 +11,10 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cli/question"
-	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/runner"
 )
@@ -60,6 +60,7 @@ Exit codes: 0 done, or ready (dry run); 1 failed; 2 something is missing or inva
 			if err := m.parse(args); err != nil {
 				return err
 			}
+			cmd.SetContext(journal.NewContext(cmd.Context()))
 			return m.next(cmd.Context())
 		},
 	}
@@ -110,27 +111,26 @@ func (m *migration) parse(args []string) error {
 func (m *migration) mayChange() bool { return m.yes || !m.dryRun && question.CanAsk(m.s) }
 
 // next continues the cluster's run, or starts one if none is unfinished.
-func (m *migration) next(ctx context.Context) (err error) {
-	if m.store, err = m.Open(ctx, m.s); err != nil {
-		return err
-	}
-	runs, err := runner.CountRuns(ctx, m.store, m.Name) // first, so that a run which begins from now on is noticed
+func (m *migration) next(ctx context.Context) error {
+	runs, err := m.openStore(ctx)
 	if err != nil {
 		return err
 	}
-	reading, cancel := context.WithTimeout(ctx, statestore.Timeout)
-	defer cancel()
-	record, err := runstate.Current(reading, m.store, m.Name)
-	if errors.Is(err, runstate.ErrNoRun) {
+	if runs == 0 {
+		return m.start(ctx, nil, runs)
+	}
+
+	at, err := m.readRunState(ctx, m.s)
+	if errors.Is(err, runstate.ErrNoRun) { // none has begun
 		return m.start(ctx, nil, runs)
 	}
 	if err != nil {
 		return err
 	}
-	at, err := m.readRunState(ctx, m.s)
-	switch isNamed, over := m.onlyRun == at.record.ID, at.status.Over; {
-	case err != nil:
-		return err
+
+	record, over := at.record, at.status.Over
+	isNamed := m.onlyRun == record.ID
+	switch {
 	case isNamed && over != "" && !hasMigratedToNone(&record):
 		return console.Refusef("run %s %s, and nothing was changed; to plan a new migration: %s", m.onlyRun, reconcile.DescribeOver(over), m.again())
 	case over != "":
@@ -139,6 +139,18 @@ func (m *migration) next(ctx context.Context) (err error) {
 		return console.Refusef("the run in progress is %s, not %s, and nothing was changed; see: %s", at.record.ID, console.Cell(m.onlyRun), m.commands().Status())
 	}
 	return m.resume(ctx, at)
+}
+
+// openStore opens the state store, and counts the cluster's runs. That comes before all else, so that a run which begins later is noticed.
+func (m *migration) openStore(ctx context.Context) (runs int, err error) {
+	defer m.s.BeginWait(readingTheStore).End()
+
+	m.store, err = m.Open(ctx, m.s)
+	if err != nil {
+		return 0, err
+	}
+
+	return runner.CountRuns(ctx, m.store, m.Name)
 }
 
 // open opens a run whose history and direction q has. It refuses one that cannot begin, or asks about its blockers and returns

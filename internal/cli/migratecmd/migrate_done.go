@@ -76,7 +76,7 @@ func (m *migration) describeUpgrade(v verdict.Verdict, viaTerraform bool) (readi
 		tasks = append(tasks, newTask(fmt.Sprintf("Preview the upgrade with kOps %s, and then add --yes to apply it:", r.Release), m.Shell().Kops("reconcile cluster")))
 	}
 	if v.Input.Spec.Size(cluster.RoleControlPlane) == 1 { // see package rollout
-		tasks[len(tasks)-1].note = "If kOps waits for a Pending pod, such as Cilium's operator, scale its old ReplicaSet to 0."
+		tasks[len(tasks)-1].note = "If kOps waits for an add-on's Pending pod, scale its old ReplicaSet to 0."
 	}
 	return fmt.Sprintf("Ready for kOps %s: Muster has found nothing that blocks the upgrade.\n", r.Release), tasks
 }
@@ -96,7 +96,9 @@ func (m *migration) printRun(ctx context.Context, run runstate.Record, readiness
 	fmt.Fprintf(w, "Done: %s uses DNS mode %s.\n", m.Name, p.DescribeTarget())
 	printMeasurements(w, run)
 	account := runstate.AccountOf(run.Entries)
-	printAccount(w, m.s.Width(), account)
+	untold := account
+	untold.Kept = nil // a task below lists these
+	printAccount(w, m.s.Width(), untold)
 
 	var tasks []task
 	if keepsKubeconfigs(run.Plan) {
@@ -114,9 +116,10 @@ func (m *migration) printRun(ctx context.Context, run runstate.Record, readiness
 	if notice := m.describeEtcdPin(ctx, m.store); notice != "" {
 		tasks = append(tasks, newTask(notice))
 	}
-	tasks = append(append(tasks, upgrade...), newTask("Optionally, save the report of the migration:", m.saveReportCommand()))
+	tasks = append(tasks, upgrade...)
+
 	left := m.findGossipLeftovers(ctx, reconcile.Result{Ended: runstate.EndedDone}, p)
-	printTasks(w, m.s.Width(), append(tasks, left.cleanupTasks(m.verifiedShell())...))
+	printTasks(w, m.s.Width(), append(tasks, left.optionalTasks(m.saveReportCommand(), m.verifiedShell())...))
 }
 
 // printMeasurements prints how many nodes a finished migration has replaced, how long it took, and what the probes have measured.
@@ -132,12 +135,14 @@ func printMeasurements(w io.Writer, run runstate.Record) {
 
 func formatRunTime(d time.Duration) string { return humanize.Minutes(max(int(d/time.Minute), 1)) }
 
-// cleanupTasks returns the optional removal of what is left of gossip. The audit has a command for each object.
-func (l leftovers) cleanupTasks(t shell.Target) (tasks []task) {
+// optionalTasks returns the saving of the report, and the removal of what is left of gossip. The audit has a command for each object.
+func (l leftovers) optionalTasks(saveReport shell.Line, t shell.Target) []task {
+	tasks := []task{newTask("Optionally, save the report of the migration:", saveReport)}
 	if len(l.Found) > 0 {
-		text := fmt.Sprintf("Optionally, remove %s that gossip has left in kube-system, unless your workloads use them. The audit prints the commands (MU329):", humanize.Count(len(l.Found), "object"))
-		tasks = append(tasks, newTask(text, t.Muster("audit cluster").Flag("--kubeconfig", t.Kubeconfig)))
+		text := fmt.Sprintf("Optionally, save the report, and review %s left over from gossip:", humanize.Count(len(l.Found), "object"))
+		tasks[0] = newTask(text, saveReport, t.Muster("audit cluster").Flag("--kubeconfig", t.Kubeconfig))
 	}
+
 	if l.Unknown != "" {
 		tasks = append(tasks, newTask(fmt.Sprintf("Optionally, look for objects that gossip has left. Muster could not (%s):", l.Unknown), shell.Command("muster explain MU329")))
 	}

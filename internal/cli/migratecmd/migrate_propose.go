@@ -131,7 +131,7 @@ func (m *migration) cautionsOfThisCall(p proposal) (all []caution) {
 		add(text)
 	}
 	if !p.account.IsZero() {
-		all = append(all, cautionAboutDecisions(p.account))
+		all = append(all, m.cautionAboutDecisions(p.account))
 	}
 	return all
 }

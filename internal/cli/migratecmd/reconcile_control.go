@@ -50,8 +50,9 @@ func (f *runFlags) saveReportCommand() shell.Line {
 // isTopLevel reports whether cmd was typed directly after muster.
 func isTopLevel(cmd *cobra.Command) bool { return cmd.Parent() == cmd.Root() }
 
-// Resolve sets the cluster's name and state store from the command line.
+// Resolve sets the cluster's name and state store from the command line. From then on, the command fetches no journal entry twice.
 func (f *runFlags) Resolve(cmd *cobra.Command, args []string) error {
+	cmd.SetContext(journal.NewContext(cmd.Context()))
 	f.short = isTopLevel(cmd)
 	return f.RunTarget.Resolve(cmd, args)
 }
@@ -87,8 +88,12 @@ func (at runState) updateControl(ctx context.Context, change func(*runstate.Cont
 	return runstate.UpdateControl(ctx, at.store, at.status.Cluster, at.status.Run, change)
 }
 
+const readingTheStore = "Reading the state store"
+
 // readRunState reads the run under way, or else the last one.
 func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out runState, err error) {
+	defer s.BeginWait(readingTheStore).End()
+
 	if out.store, err = f.Open(ctx, s); err != nil {
 		return out, err
 	}

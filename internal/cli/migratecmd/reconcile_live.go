@@ -10,7 +10,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/question"
-	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/awslogin"
 	"github.com/muster-dev/muster/internal/lists"
@@ -29,11 +28,15 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 	cfg, flags := r.Config(), o.flags.save(r.history.local)
 	o.resumeArgs, o.runID = o.flags.args(o.short), consent.Run
 	o.omitsYes, o.installedKops = !o.yes && question.CanAsk(s), cfg.FindKops
+
+	// The entries are only for display, and the run itself reports a journal that cannot be read.
+	earlier, _ := readRun(ctx, s, cfg)
+
 	in, _ := s.In.(*os.File)
 	out := live.NewSpool(console.Redrawing(s.Err))
 	stages := lists.Map(stagesOf(cfg.Plan.StepsToRun()), func(s stage) live.Stage { return live.Stage{Name: s.name, Steps: s.steps} })
 	view := live.New(live.Config{
-		Out: out, In: in, Plan: cfg.Plan, Stages: stages, Journal: readEntries(ctx, cfg),
+		Out: out, In: in, Plan: cfg.Plan, Stages: stages, Journal: earlier.Entries,
 		OperatorApplies: o.flags.OperatorApplies(cfg.Plan.Problem.Via), Verbose: o.verbose, Keys: runKeys(cfg),
 	})
 	if question.CanAsk(s) {
@@ -110,15 +113,6 @@ func (f *runFlags) replanCommand(p plan.Problem) shell.Line {
 		return f.Shell().Muster("migrate")
 	}
 	return p.ReplanCommand(f.Shell())
-}
-
-// readEntries returns the journal of the run that is resumed. It is for display only: what cannot be read counts as empty, and the
-// run itself reports the error.
-func readEntries(ctx context.Context, cfg reconcile.Config) []journal.Entry {
-	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
-	defer cancel()
-	record, _ := runstate.Read(ctx, cfg.Store, cfg.Plan.Problem.Cluster, runstate.RunID(cfg.Plan))
-	return record.Entries
 }
 
 func atTheKeyboard(by string) runstate.Request {

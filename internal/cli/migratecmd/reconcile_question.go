@@ -3,7 +3,6 @@ package migratecmd
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -53,7 +52,7 @@ func printBriefing(w io.Writer, b runstate.Briefing) {
 	const width = 80
 	fmt.Fprintf(w, "%s\n\n%s\n", b.Done, strings.Join(append(b.Next, b.Meanwhile...), "\n"))
 	fmt.Fprintln(w, "\nCheck this first. You can answer days later.")
-	for _, text := range slices.Concat(b.Account, b.CheckFirst) {
+	for _, text := range b.CheckFirst {
 		console.PrintAdvice(w, width, "-", text)
 	}
 	for _, text := range b.Warnings {

@@ -43,16 +43,14 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	if o.accepted, err = findings.ReadAccepted(ctx, s, o.accept); err != nil {
 		return err
 	}
-	file, err := o.planFile(ctx, s, st)
+	h, err := o.readHistory(ctx, s, st)
 	if err != nil {
 		return err
 	}
+
+	file := h.Plan
 	if want := kops.Release(o.toKops); want != 0 && want != file.Problem.Release() {
 		return console.Usagef("--%s %s, but the plan is for kOps %s; pass that flag to muster plan, and run its plan", cmdflags.ToKopsFlag, want, file.Problem.Release())
-	}
-	h, err := runner.ReadHistory(ctx, st, file)
-	if err != nil {
-		return err
 	}
 	if d == journal.Forward && h.Status.Over == runstate.EndedDone {
 		return o.reportNothingToDo(s)
@@ -183,6 +181,20 @@ func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, r open
 		o.remindOfEtcdPin(ctx, s.Out, result, cfg.Store)
 	}
 	return err
+}
+
+// readHistory returns the plan of [reconcileOptions.planFile], with the state of its run.
+func (o *reconcileOptions) readHistory(ctx context.Context, s console.Streams, st store.Store) (runner.History, error) {
+	if o.plan != console.Stdin { // where a person may be typing
+		defer s.BeginWait(readingTheStore).End()
+	}
+
+	file, err := o.planFile(ctx, s, st)
+	if err != nil {
+		return runner.History{}, err
+	}
+
+	return runner.ReadHistory(ctx, st, file)
 }
 
 // planFile returns the plan of --plan, or else the one under way.

@@ -82,14 +82,11 @@ func (o *reconcileOptions) readSpecChanges(ctx context.Context, s console.Stream
 	if err != nil {
 		return specchange.Changes{}, err
 	}
-	file, err := o.planFile(ctx, s, st)
+	past, err := o.readHistory(ctx, s, st)
 	if err != nil {
 		return specchange.Changes{}, err
 	}
-	past, err := runner.ReadHistory(ctx, st, file)
-	if err != nil {
-		return specchange.Changes{}, err
-	}
+	file := past.Plan
 	now, err := readCurrentSpec(ctx, st, o.Name)
 	if err != nil {
 		return specchange.Changes{}, err
@@ -145,7 +142,7 @@ func (o *reconcileOptions) remindOfSpecChanges(w io.Writer, r reconcile.Result, 
 		return
 	}
 
-	for _, line := range r.Account.LinesWithCommand(runstate.MostOnAScreen, o.Shell(), runstate.RunID(cfg.Plan)) {
+	for _, line := range append(r.Account.Lines(runstate.MostOnAScreen), r.Account.Reminder(o.Shell(), runstate.RunID(cfg.Plan))...) {
 		fmt.Fprintln(w, line)
 	}
 	if editsSpec(cfg.Plan.Problem, steps) || len(r.Account.Kept) > 0 {

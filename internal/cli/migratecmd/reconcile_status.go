@@ -142,7 +142,7 @@ func (v statusView) print(w io.Writer) {
 		rows = append(rows, prompt.Lines(v.at.hints, resume)...)
 	} else {
 		v.addCurrentStepRows(&rows)
-		rows.Add("Decided", runstate.AccountOf(v.at.record.Entries).LinesWithCommand(runstate.MostOnAScreen, v.at.hints.Target, v.at.record.ID)...)
+		rows.Add("Your edits", runstate.AccountOf(v.at.record.Entries).Reminder(v.at.hints.Target, v.at.record.ID)...)
 		v.addRequests(&rows)
 		rows = append(rows, "")
 		v.addSuggestedCommandRows(&rows)

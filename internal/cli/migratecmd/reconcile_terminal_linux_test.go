@@ -176,9 +176,8 @@ func TestTheApprovalAndTheAnswerLaterInATerminal(t *testing.T) {
 	r.term.WantScreen(`atlas.k8s.local: Waiting for approval since {{.*}}
 Muster has replaced 3 workers.
 
-Next is step 4 (roll-control-plane): replace 3 control-plane nodes.
-It takes about 30 min, without API downtime.
-They use gossip until then.
+Next is step 4 (roll-control-plane): replace 3 control-plane nodes. It takes
+  about 30 min, without API downtime. They use gossip until then.
 A rollback now replaces 3 workers, without API downtime. After this step, it
   also replaces 3 control-plane nodes.
 Do not run kops update or your pipelines until the run has ended.

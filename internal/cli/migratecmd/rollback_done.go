@@ -18,7 +18,7 @@ import (
 // printRollbackResult prints what a finished rollback has done, and what it has left to the operator. reached is the step that the
 // migration had reached.
 func (o *reconcileOptions) printRollbackResult(ctx context.Context, s console.Streams, cfg reconcile.Config, reached int) {
-	run, err := readRun(ctx, cfg)
+	run, err := readRun(ctx, s, cfg)
 	var r report.Migration
 	if err == nil {
 		r, err = report.FromJournal(run.Plan, run.Entries)
@@ -70,7 +70,9 @@ func printRollbackDifferences(w io.Writer, result reconcile.Result, cfg reconcil
 	}
 }
 
-func readRun(ctx context.Context, cfg reconcile.Config) (runstate.Record, error) {
+func readRun(ctx context.Context, s console.Streams, cfg reconcile.Config) (runstate.Record, error) {
+	defer s.BeginWait(readingTheStore).End()
+
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
 	return runstate.Read(ctx, cfg.Store, cfg.Plan.Problem.Cluster, runstate.RunID(cfg.Plan))

@@ -36,6 +36,5 @@ func printTasks(w io.Writer, width int, tasks []task) {
 }
 
 func (f *runFlags) copySpecChangesTask() task {
-	return newTask("If you keep the spec in git or in terraform-provider-kops, make the same changes there, or your next apply undoes them. To print them:",
-		f.Shell().Muster("reconcile spec-changes"))
+	return newTask("If you keep the spec in git or in Terraform, make these changes there:", f.Shell().Muster("reconcile spec-changes"))
 }

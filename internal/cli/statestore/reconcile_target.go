@@ -78,7 +78,7 @@ func (f *RunTarget) Current(ctx context.Context, st store.Store) (runstate.Recor
 		if unknown := f.checkNameIsListed(ctx, st); unknown != nil && f.Dir == "" {
 			return r, unknown
 		}
-		return r, console.Usagef("%s has no run yet; start one with: %s", f.Name, f.StartCommand())
+		return r, console.Usagef("%s %w; start one with: %s", f.Name, err, f.StartCommand())
 	}
 	return r, err
 }

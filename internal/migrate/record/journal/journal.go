@@ -78,8 +78,9 @@ type Writer struct {
 
 // Journal is one run's journal. It is safe for concurrent use.
 type Journal struct {
-	store store.Store
-	dir   string
+	store  store.Store
+	dir    string
+	memory memory
 
 	mu      sync.Mutex // guards the fields below; held while an entry is written
 	entries []Entry
@@ -91,32 +92,33 @@ type Journal struct {
 func Open(ctx context.Context, s store.Store, dir string) (*Journal, error) {
 	keys, err := s.List(ctx, dir)
 	if err != nil {
-		return nil, fmt.Errorf("list journal %s: %w", dir, err)
+		return nil, fmt.Errorf("read the journal: %w", err)
 	}
 	keys = slices.DeleteFunc(keys, func(key string) bool { return path.Dir(key) != dir || !strings.HasSuffix(key, suffix) })
-	objects := make([]store.Object, len(keys))
+
+	j := &Journal{store: s, dir: dir, memory: memoryOf(ctx, s)}
+	stored := make([][]byte, len(keys))
 	group, gctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrentReads)
 	for i, key := range keys {
 		group.Go(func() (err error) {
-			if objects[i], err = s.Get(gctx, key); err != nil {
-				return fmt.Errorf("read journal entry %s: %w", key, err)
-			}
-			return nil
+			stored[i], err = j.memory.get(gctx, key)
+			return err
 		})
 	}
 	if err := group.Wait(); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("read the journal: %w", err)
 	}
-	j := &Journal{store: s, dir: dir}
+
 	for i, key := range keys {
 		if err := j.readUpTo(ctx, key); err != nil { // Swift's listings lag behind its writes
 			return nil, err
 		}
-		if err := j.add(key, objects[i].Data); err != nil {
+		if err := j.add(key, stored[i]); err != nil {
 			return nil, err
 		}
 	}
+
 	if err := j.Refresh(ctx); err != nil {
 		return nil, err
 	}
@@ -126,9 +128,15 @@ func Open(ctx context.Context, s store.Store, dir string) (*Journal, error) {
 func (j *Journal) add(key string, data []byte) error {
 	e, err := j.decodeNext(key, data)
 	if err == nil {
-		j.entries, j.last = append(j.entries, e), sha256Hex(data)
+		j.extend(e, data)
 	}
 	return err
+}
+
+// extend adds the next entry, which the store has as data.
+func (j *Journal) extend(e Entry, data []byte) {
+	j.entries, j.last = append(j.entries, e), sha256Hex(data)
+	j.memory.remember(j.key(e.Seq), data)
 }
 
 // maxConcurrentReads bounds concurrent reads: the journal of a thousand nodes has ten thousand entries, each a round trip.
@@ -206,7 +214,7 @@ func (j *Journal) Append(ctx context.Context, w Writer, e Entry) (Entry, error) 
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		err = j.put(ctx, e.Seq, data)
 		if err == nil {
-			j.entries, j.last = append(j.entries, e), sha256Hex(data)
+			j.extend(e, data)
 			return e, nil
 		}
 		if !errors.Is(err, store.ErrTransient) {
@@ -219,7 +227,7 @@ func (j *Journal) Append(ctx context.Context, w Writer, e Entry) (Entry, error) 
 		}
 		break
 	}
-	return Entry{}, fmt.Errorf("append to journal %s: %w", j.dir, err)
+	return Entry{}, fmt.Errorf("append to the journal: %w", err) // which names the entry
 }
 
 // The backoff between attempts to write an entry, doubled each time.

@@ -28,7 +28,7 @@ func (j *Journal) readUpTo(ctx context.Context, end string) error {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("read journal entry %s: %w", key, err)
+			return fmt.Errorf("read the journal: %w", err)
 		}
 		if err := j.add(key, o.Data); err != nil {
 			return err

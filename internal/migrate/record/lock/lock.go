@@ -150,7 +150,7 @@ func take(ctx context.Context, s store.Store, key string, state State, version s
 				return nil, &HeldError{State: state}
 			}
 		}
-		return nil, fmt.Errorf("take lock %s: %w", key, err)
+		return nil, fmt.Errorf("take the lock: %w", err)
 	}
 	return l, nil
 }
@@ -199,7 +199,7 @@ func forceReleaseIf(ctx context.Context, s store.Store, key string, should func(
 	state.Token++
 	l := &Lock{store: s, key: key, version: version, state: state}
 	if err := l.write(ctx); err != nil {
-		return previous, fmt.Errorf("break lock %s: %w", key, err)
+		return previous, fmt.Errorf("break the lock: %w", err)
 	}
 	return previous, nil
 }
@@ -210,7 +210,7 @@ func readLockState(ctx context.Context, s store.Store, key string) (State, store
 		return State{}, store.Absent, nil
 	}
 	if err != nil {
-		return State{}, "", fmt.Errorf("read lock %s: %w", key, err)
+		return State{}, "", fmt.Errorf("read the lock: %w", err)
 	}
 	var state State
 	if len(object.Data) > maxObjectSize {
@@ -335,7 +335,7 @@ func (l *Lock) renew(ctx context.Context) error {
 func (l *Lock) Release(ctx context.Context) error {
 	l.state.Released = true
 	if err := l.write(ctx); err != nil && !errors.Is(err, store.ErrConflict) {
-		return fmt.Errorf("release lock %s: %w; the lock expires at %s", l.key, err, l.state.Expires.Format(time.RFC3339))
+		return fmt.Errorf("release the lock: %w; it expires at %s", err, l.state.Expires.Format(time.RFC3339))
 	}
 	return nil
 }

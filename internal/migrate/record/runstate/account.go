@@ -127,7 +127,7 @@ func (d Decisions) SavedObjects() (names []string) {
 	return names
 }
 
-// An Account is all that the operator has decided about the changes of a run. Every screen and the report show it.
+// An Account is all that the operator has decided about the changes of a run. The last screen and the report show it.
 type Account struct {
 	Decisions
 	// LeftAlone are the types of resources that the migration's updates leave alone, and that the operator's next update does not.
@@ -174,11 +174,8 @@ func leftAloneBy(flags []journal.Flag) []string {
 	return kops.LeftAlone(strings.Join(flag.Values, ","))
 }
 
-// How many subjects each sentence of an account names. Only the report has all.
-const (
-	MostOnAScreen      = 10
-	mostAboveAQuestion = 2
-)
+// MostOnAScreen is how many subjects each sentence of an account names on a screen. Only the report has all.
+const MostOnAScreen = 2
 
 // Lines returns whole sentences that name what was kept and what was given up. Each names at most some subjects, or all with 0.
 func (a Account) Lines(most int) (lines []string) {
@@ -202,13 +199,14 @@ func (a Account) Lines(most int) (lines []string) {
 	return lines
 }
 
-// LinesWithCommand is [Account.Lines], with the command that gets the saved objects once an update may have undone their edits.
-func (a Account) LinesWithCommand(most int, t shell.Target, run string) []string {
-	lines := a.Lines(most)
-	if a.HasEditsToRestore() {
-		lines = append(lines, a.DescribeSaved()+" "+SavedEditsCommand(t, run).String())
+// Reminder returns a line with the command that gets the saved objects, once an update may have undone their edits; else none. That is
+// all that a screen says of the account during a run.
+func (a Account) Reminder(t shell.Target, run string) []string {
+	if !a.HasEditsToRestore() {
+		return nil
 	}
-	return lines
+
+	return []string{a.DescribeSaved() + " " + SavedEditsCommand(t, run).String()}
 }
 
 // HasEditsToRestore reports whether an update may have undone an edit of a saved object, which the run does not make again.
@@ -225,7 +223,7 @@ func (a Account) HasEditsToRestore() bool {
 
 // DescribeSaved returns the words that lead up to [SavedEditsCommand].
 func (a Account) DescribeSaved() string {
-	return "To get the " + humanize.Count(len(a.SavedObjects()), "saved object") + ", and make your edits again:"
+	return "To make your edits of " + humanize.Count(len(a.SavedObjects()), "saved object") + " again:"
 }
 
 // SavedEditsCommand returns the command that gets the objects which a run has saved. It still works once another run has begun.

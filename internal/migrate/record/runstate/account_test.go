@@ -39,7 +39,7 @@ func TestTheAccountNamesWhatWasKeptAndGivenUp(t *testing.T) {
 		"Given up: data.mtu of " + cilium + "; 3 fields of " + handler + "; SecurityGroupRule/ssh.",
 	}
 	a := AccountOf(entries)
-	if diff := cmp.Diff(want, a.Lines(MostOnAScreen)); diff != "" || !a.HasEditsToRestore() {
+	if diff := cmp.Diff(want, a.Lines(3)); diff != "" || !a.HasEditsToRestore() {
 		t.Errorf("the account differs (-want +got):\n%s", diff)
 	}
 }

@@ -161,7 +161,7 @@ func (p ApprovalPrompt) facts(c Commands) Rows {
 	if p.Workloads.IsKnown() {
 		rows.Add("Workloads", p.describeWorkloads())
 	}
-	rows.Add("Decided", p.Account.LinesWithCommand(MostOnAScreen, c.Target, p.run)...)
+	rows.Add("Your edits", p.Account.Reminder(c.Target, p.run)...)
 	rows.Add("Next", next...)
 	rows.Add("Check first", p.checklist(c)...)
 	return rows

@@ -27,8 +27,6 @@ type Briefing struct {
 	// Done says what the run has done, and Next what the step does and what a rollback costs.
 	Done string
 	Next []string
-	// Account names what the operator has kept and given up.
-	Account []string
 	// CheckFirst is what the run cannot verify, and Warnings what speaks against the step.
 	CheckFirst, Warnings []string
 	// Meanwhile is what not to do while the question is open.
@@ -39,23 +37,23 @@ type Briefing struct {
 func (p ApprovalPrompt) Briefing(c Commands) Briefing {
 	b := Briefing{Done: fmt.Sprintf("Muster has replaced %s.", p.Replaced), Meanwhile: p.restrictions}
 	if len(p.Verified) > 0 && !p.workloads().HasLosses() {
-		b.Done += " All checks have passed; muster status lists them."
+		b.Done += " All checks have passed."
 	}
 	if p.Workloads.IsKnown() {
 		b.Done += "\n" + humanize.Capitalize(p.describeWorkloads()) + "."
 	}
 
-	b.Account = p.Account.LinesWithCommand(mostAboveAQuestion, c.Target, p.run)
-
 	takes := "It takes about " + humanize.Minutes(max(p.Minutes, 1))
 	if p.Downtime.IsZero() {
 		takes += ", without API downtime"
 	}
-	b.Next = []string{fmt.Sprintf("Next is step %d (%s): %s.", p.Step, p.ID, p.Title), takes + "."}
+	next := fmt.Sprintf("Next is step %d (%s): %s. %s.", p.Step, p.ID, p.Title, takes)
 	if p.Why != "" {
-		b.Next = append(b.Next, humanize.Capitalize(p.Why)+".")
+		next += " " + humanize.Capitalize(p.Why) + "."
 	}
-	b.Next = append(b.Next, p.rollbackCost)
+	b.Next = []string{next, p.rollbackCost}
+
+	b.CheckFirst = p.Account.Reminder(c.Target, p.run)
 	for _, line := range p.checklist(c) {
 		if warning, ok := strings.CutPrefix(line, "warning: "); ok || strings.HasPrefix(line, "not checked") {
 			b.Warnings = append(b.Warnings, warning)

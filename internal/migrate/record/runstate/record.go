@@ -38,8 +38,8 @@ type Record struct {
 	Control Control
 }
 
-// ErrNoRun reports that the state store has no run of the cluster.
-var ErrNoRun = errors.New("no plan has been started")
+// ErrNoRun reports that the state store has no run of the cluster. Its text follows the cluster's name.
+var ErrNoRun = errors.New("has no run yet")
 
 // Runs returns the IDs of all runs of a cluster, sorted.
 func Runs(ctx context.Context, s store.Store, cluster string) ([]string, error) {

@@ -255,17 +255,16 @@ func (v *View) Outcome(a reconcile.Action, problem string) {
 	v.updateModelAndRedraw(func(m *model) { m.endAction(a, problem) })
 	switch {
 	case problem != "":
-		if v.interactive && !v.cfg.Verbose { // the command ends with the whole message, on the same screen
-			problem, _, _ = strings.Cut(problem, "; ")
-			if a.Roll != nil { // what follows quotes the cluster at length
-				problem, _, _ = strings.Cut(problem, ": ")
-			}
-		}
 		color := red
 		if problem == runstate.EndedInterrupted {
 			color = yellow
 		}
-		v.printStyled(color, "            not done: %s: %s", describeAction(a), problem)
+
+		what := describeAction(a)
+		if !v.interactive || v.cfg.Verbose { // in a terminal, the command ends with the reason on the same screen
+			what += ": " + problem
+		}
+		v.printStyled(color, "            not done: %s", what)
 	case a.Replaces > 0:
 		v.printStyled(green, "            %sdone: %s", v.timeOfDay(), describeAction(a))
 	}
