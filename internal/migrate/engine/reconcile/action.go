@@ -60,20 +60,23 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 	output := &outputLog{progress: d.Progress}
 	var out journal.OutcomeDetail
 	var failed *journal.GateResult
-	undone := d.perform(d.recorder(s, a.ID).attach(ctx), s, a, output)
-	if undone != nil {
-		out.Error = undone.Error()
+	doErr := d.perform(d.recorder(s, a.ID).attach(ctx), s, a, output)
+	if doErr != nil {
+		out.Error = doErr.Error()
 	} else {
 		failed, err = d.checkAction(ctx, s, a)
 	}
 	failure := cmp.Or(out.Error, describeFailedCheck(failed))
 	turn := Result{} // set while the run waits for the operator
-	if a.Manual && failure != "" && err == nil {
+	isOperatorsTurn := a.Manual && failure != ""
+	if isOperatorsTurn && err == nil {
 		missing := failure
 		if failed != nil {
 			missing = cmp.Or(failed.Reason, failure)
 		}
-		if turn, err = resultOf(d.awaitManualAction(ctx, s, a, missing)); turn.Ended == "" && err == nil {
+
+		turn, err = resultOf(d.awaitManualAction(ctx, s, a, missing))
+		if turn.Ended == "" && err == nil {
 			failed, err = d.checkAction(ctx, s, a)
 			failure = describeFailedCheck(failed)
 		}
@@ -82,7 +85,8 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 		return cause
 	}
 	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: runstate.ResultDone}
-	if failure != "" || err != nil || ctx.Err() != nil {
+	hasSucceeded := failure == "" && err == nil
+	if !hasSucceeded || ctx.Err() != nil {
 		e.Result = cmp.Or(turn.Ended, runstate.EndedStopped)
 		if ctx.Err() != nil {
 			e.Result, failure = runstate.EndedInterrupted, "interrupted"
@@ -95,13 +99,15 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 	if turn.Ended == "" {
 		d.Progress.Outcome(a, failure)
 	}
-	switch err = joinErrors(err, d.appendEntry(e, out)); {
+
+	err = joinErrors(err, d.appendEntry(e, out))
+	switch {
 	case err != nil:
 		return err
 	case turn.Ended != "" && ctx.Err() == nil:
 		return stop(turn)
 	case failure != "":
-		return stopf(causeOf(undone), "%s", withEvidence(a, failure, out))
+		return stopf(causeOf(doErr), "%s", withEvidence(a, failure, out))
 	}
 	return context.Cause(ctx)
 }
@@ -152,7 +158,8 @@ func (d *driver) doWithTimeout(ctx context.Context, a Action, output *outputLog)
 	doing, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	err := a.Do(doing, output.log)
-	if err != nil && doing.Err() != nil && ctx.Err() == nil {
+	hasTimedOut := doing.Err() != nil && ctx.Err() == nil
+	if err != nil && hasTimedOut {
 		return retry.Permanent(fmt.Errorf("timed out after %s: %w", humanize.Duration(limit), err))
 	}
 	return err
@@ -173,7 +180,9 @@ func (d *driver) cleanUp(cleanUp func(context.Context) (string, error), timeout 
 		return ""
 	}
 	evidence, err := cleanUp(ctx)
-	if _, unobserved := errors.AsType[*roll.UnobservedError](err); err != nil && (!unobserved || d.pos.Outage == nil) { // the outage is reported
+	_, unobserved := errors.AsType[*roll.UnobservedError](err)
+	isExplainedByOutage := unobserved && d.pos.Outage != nil
+	if err != nil && !isExplainedByOutage {
 		return strings.TrimPrefix(fmt.Sprintf("%s; the cleanup failed: %s", evidence, humanize.Line(err.Error())), "; ")
 	}
 	return evidence

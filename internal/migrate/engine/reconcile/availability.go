@@ -74,10 +74,13 @@ func (w *measurement) failure(source string) error {
 // run if a probe source has no working path, since that source could not tell whether an action broke one.
 func (d *driver) measureBaseline(ctx context.Context) error {
 	next, ok := d.nextStep()
-	if !ok || len(d.ProbeSources) == 0 || d.hasBaseline || d.isWithoutAPI() {
+	canMeasure := len(d.ProbeSources) > 0 && !d.isWithoutAPI()
+	if !ok || d.hasBaseline || !canMeasure {
 		return nil
 	}
-	if d.pos.Outage != nil && d.pos.Begun && d.downtime(next).Cause == plan.SingleControlPlaneNode {
+
+	isInHandover := d.pos.Begun && d.downtime(next).Cause == plan.SingleControlPlaneNode
+	if isInHandover && d.pos.Outage != nil {
 		return nil // the step's roll reports on the outage, and its checks need no baseline
 	}
 	w := d.probes
@@ -92,7 +95,9 @@ func (d *driver) measureBaseline(ctx context.Context) error {
 	d.hasBaseline = true
 	for _, v := range d.ProbeSources {
 		best, ok := probe.BestPath(before, v.Name())
-		switch outage := d.describeOutage(v.Name()); {
+		outage := d.describeOutage(v.Name())
+
+		switch {
 		case w.failure(v.Name()) != nil:
 			return stopf(runstate.CauseCheck, "cannot probe the API from %s: %v", probe.DescribeSource(v.Name()), w.failure(v.Name()))
 		case outage != "":
@@ -113,7 +118,10 @@ func (d *driver) baselineComplete(w *measurement) bool {
 		if w.failure(v.Name()) != nil || d.describeOutage(v.Name()) != "" {
 			return true
 		}
-		if best, ok := probe.BestPath(recent, v.Name()); !ok || best.Sent < probe.BaselineProbes || d.meter.Streak(v.Name()) == 0 {
+
+		best, ok := probe.BestPath(recent, v.Name())
+		hasEnoughProbes := ok && best.Sent >= probe.BaselineProbes
+		if !hasEnoughProbes || d.meter.Streak(v.Name()) == 0 {
 			return false
 		}
 	}
@@ -176,7 +184,9 @@ func (d *driver) describeOutage(source string) string {
 // checkAvailability passes if a probe source reaches the API, and has had no outage beyond the limit.
 func (d *driver) checkAvailability(source string) (journal.Verdict, string) {
 	best, ok := probe.BestPath(d.meter.SinceTake(), source)
-	switch outage := d.describeOutage(source); {
+	outage := d.describeOutage(source)
+
+	switch {
 	case outage != "":
 		return FailedForGood, outage
 	case !ok:

@@ -17,7 +17,10 @@ func (d *driver) cleanUpBeforePass(ctx context.Context, b journal.BegunDetail, t
 	if b.Pass == d.pos.Pass.Number {
 		return b, nil
 	}
-	if cleaned, err := d.cleanUpOpenActions(ctx); !canCleanUpLater(err, b) && (!cleaned || err != nil) {
+
+	cleaned, err := d.cleanUpOpenActions(ctx)
+	hasCleanedUp := cleaned && err == nil
+	if !hasCleanedUp && !canCleanUpLater(err, b) {
 		return b, err
 	}
 	return d.choosePass(ctx, to, after)
@@ -28,7 +31,8 @@ func (d *driver) cleanUpBeforePass(ctx context.Context, b journal.BegunDetail, t
 // actions: a node would stay cordoned, or out of the load balancer. cleaned reports whether there was any.
 func (d *driver) cleanUpOpenActions(ctx context.Context) (cleaned bool, err error) {
 	s, ok := d.nextStep()
-	if !ok || !d.pos.Begun || len(d.pos.Open) == 0 {
+	hasOpenActions := d.pos.Begun && len(d.pos.Open) > 0
+	if !ok || !hasOpenActions {
 		return false, nil
 	}
 	actions, err := d.halfDoneActions(ctx, s)

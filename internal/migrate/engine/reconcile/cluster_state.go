@@ -47,11 +47,13 @@ func (r recorder) attach(ctx context.Context) context.Context {
 // record journals a change of state. The success of one update does not complete another.
 func (r recorder) record(state runstate.ClusterState, holds bool) error {
 	origin, held := r.d.pos.States[state]
-	if holds == held || held && state == runstate.UpdateIncomplete && origin != r.Origin {
+	isOfAnotherUpdate := held && state == runstate.UpdateIncomplete && origin != r.Origin
+	if holds == held || isOfAnotherUpdate {
 		return nil
 	}
 	note := runstate.StateNote{State: state, Ended: !holds}
-	if note.What = "the state " + string(state) + " has ended"; holds {
+	note.What = "the state " + string(state) + " has ended"
+	if holds {
 		note.What = "the state " + string(state) + " has begun"
 	}
 	return r.d.appendEntry(journal.Entry{Kind: journal.Note, Step: r.Step, Action: r.Action, Result: runstate.ResultClusterState}, note)

@@ -210,7 +210,9 @@ func (c *Config) validate() error {
 	if c.Plan.Refused != nil {
 		errs = append(errs, &RefusedError{Why: "the file has no steps, because the planner refused: " + c.Plan.Refused.Why})
 	}
-	if c.Direction == journal.Back && (c.To < 0 || c.To > len(c.Plan.Steps)) {
+
+	isStep := c.To >= 0 && c.To <= len(c.Plan.Steps)
+	if c.Direction == journal.Back && !isStep {
 		errs = append(errs, fmt.Errorf("reconcile: no step %d; the plan has steps 1 to %d, and 0 is the state before step 1", c.To, len(c.Plan.Steps)))
 	}
 	c.Shell.Name = c.Plan.Problem.Cluster

@@ -63,7 +63,8 @@ func (d *driver) record() runstate.Record {
 // explainLostLock adds to the loss of the lock what this process may have written without it.
 func (d *driver) explainLostLock(cause error) error {
 	s, unfinished := d.nextStep()
-	if !d.acted || !unfinished || len(d.pos.Open) == 0 {
+	wasInAction := unfinished && len(d.pos.Open) > 0
+	if !d.acted || !wasInAction {
 		return cause
 	}
 	written := "the cloud and the state store"

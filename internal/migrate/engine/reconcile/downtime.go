@@ -69,7 +69,9 @@ func (d *driver) explainNoRecovery(source string, streak int) (journal.Verdict, 
 // awaitRecovery waits for the end of downtime that an earlier process began, so that the baseline is not measured
 // during it. If the API does not come back, the baseline reports that.
 func (d *driver) awaitRecovery(ctx context.Context, w *measurement, s plan.Planned) {
-	if (len(d.pos.Open) == 0 || d.downtime(s).IsZero()) && !(d.APIDown && d.recovered) {
+	resumesDowntime := len(d.pos.Open) > 0 && !d.downtime(s).IsZero()
+	hasJustRecovered := d.APIDown && d.recovered
+	if !resumesDowntime && !hasJustRecovered {
 		return
 	}
 	d.Progress.Note("waiting until every probe source reaches the API again")
@@ -89,7 +91,8 @@ func (d *driver) awaitRecovery(ctx context.Context, w *measurement, s plan.Plann
 // readTimeout returns how long failing reads are retried in a step, beyond the usual attempts. acted says whether this
 // process has carried out an action of the step.
 func (d *driver) readTimeout(s plan.Planned, acted bool) time.Duration {
-	if d.downtime(s).IsZero() || !acted && len(d.pos.Open) == 0 {
+	hasBegunAnAction := acted || len(d.pos.Open) > 0
+	if d.downtime(s).IsZero() || !hasBegunAnAction {
 		return 0
 	}
 	return downtimeTimeout

@@ -36,7 +36,8 @@ func (f *forecast) nextReplacements(pl plan.Plan, s plan.Planned, running []jour
 		}
 	}
 	// Without an update ahead the executor's answer is complete, unless the operator picks the instances.
-	known := !f.updated[role] && (len(instances) > 0 || s.Reverts || pl.Problem.Via != plan.Terraform)
+	operatorPicks := pl.Problem.Via == plan.Terraform && len(instances) == 0 && !s.Reverts
+	known := !f.updated[role] && !operatorPicks
 	if f.updated[role] && running != nil && replacesAll(pl, role) {
 		instances = slices.DeleteFunc(slices.Clone(running), func(m journal.Machine) bool { return !pl.Problem.HasGroup(m.Group, role) })
 		known = !f.rolled[role] // a second replacement is of instances that the first one launches

@@ -36,7 +36,9 @@ const (
 // Undecided returns the result of a [Gate.Check] that an error has kept from deciding. A permanent error ends the wait. A call that got no
 // answer is repeated, even if the gate is otherwise checked once.
 func Undecided(err error) (_ journal.Verdict, reason string) {
-	switch reason = humanize.Line(err.Error()); {
+	reason = humanize.Line(err.Error())
+
+	switch {
 	case retry.IsPermanent(err):
 		return unknownForGood, reason
 	case retry.IsUnanswered(err):
@@ -47,7 +49,9 @@ func Undecided(err error) (_ journal.Verdict, reason string) {
 
 // checkOnce returns one of the journal's verdicts, and for how long after the first check the gate is worth checking.
 func (g Gate) checkOnce(ctx context.Context) (verdict journal.Verdict, reason string, within time.Duration) {
-	switch verdict, reason = g.Check(ctx); verdict {
+	verdict, reason = g.Check(ctx)
+
+	switch verdict {
 	case FailedForGood:
 		return journal.Fail, reason, 0
 	case unknownForGood:
@@ -70,12 +74,13 @@ func (g Gate) Await(ctx context.Context) journal.GateResult {
 	var answer journal.GateResult
 	for {
 		verdict, reason, within := g.checkOnce(ctx)
+		wasCutShort := verdict == journal.Unknown && ctx.Err() != nil
 		switch {
 		case verdict == journal.Fail:
 			failure = reason
 		case verdict == journal.Unknown && failure != "":
 			verdict, reason = journal.Fail, fmt.Sprintf("%s; the last attempt could not be evaluated: %s", failure, reason)
-		case verdict == journal.Unknown && ctx.Err() != nil && answer.Reason != "":
+		case wasCutShort && answer.Reason != "":
 			reason = answer.Reason
 		}
 		answer = journal.GateResult{Name: g.Name, Verdict: verdict, Reason: reason, Took: time.Since(began)}

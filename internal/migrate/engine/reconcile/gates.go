@@ -17,15 +17,19 @@ import (
 // first that does not pass. Only an action's own checks say whether it has done its work.
 func (d *driver) checkAction(ctx context.Context, s plan.Planned, a Action) (failed *journal.GateResult, err error) {
 	own := slices.DeleteFunc(slices.Clone(a.Gates), func(g Gate) bool { return g.NeedsAPI && d.isWithoutAPI() })
-	if failed, err = d.checkGates(ctx, s, a, own); err != nil || ctx.Err() != nil {
+	failed, err = d.checkGates(ctx, s, a, own)
+	if err != nil || ctx.Err() != nil {
 		return nil, err
 	}
-	switch states := d.recorder(s, a.ID); {
+
+	states := d.recorder(s, a.ID)
+	replacesWithoutRoll := a.Replaces > 0 && a.Do != nil // a roll journals its terminations instead
+	switch {
 	case a.Manual:
 		err = states.record(runstate.ManualStep, failed != nil)
 	case s.ID.ChangesTemplates() != "":
 		err = states.record(runstate.UpdateIncomplete, failed != nil)
-	case s.ID.Replaces() == cluster.RoleControlPlane && a.Replaces > 0 && a.Do != nil: // a roll journals its terminations instead
+	case s.ID.Replaces() == cluster.RoleControlPlane && replacesWithoutRoll:
 		err = states.record(runstate.ControlPlaneDegraded, failed != nil)
 	}
 	if failed != nil || err != nil || d.isWithoutAPI() {

@@ -64,7 +64,10 @@ func (s *supervisor) APIDown(describe func() []journal.Successor) error {
 	if w.failingSince.IsZero() {
 		w.failingSince = time.Now()
 	}
-	if d.pos.Outage == nil && !d.APIDown && time.Since(w.failingSince) < minOutage || time.Since(w.described) < describeInterval {
+
+	isKnown := d.pos.Outage != nil || d.APIDown
+	mayBeAHiccup := !isKnown && time.Since(w.failingSince) < minOutage
+	if mayBeAHiccup || time.Since(w.described) < describeInterval {
 		return nil
 	}
 	var before []journal.Successor
@@ -73,7 +76,9 @@ func (s *supervisor) APIDown(describe func() []journal.Successor) error {
 	}
 	successors := describe()
 	becomesOverdue := d.pos.Outage != nil && d.pos.Outage.IsOverdue(time.Now()) && !d.pos.Outage.IsOverdue(d.pos.Outage.Observed)
-	if w.described = time.Now(); d.pos.Outage == nil || becomesOverdue || !reflect.DeepEqual(successors, before) {
+	isNews := d.pos.Outage == nil || becomesOverdue || !reflect.DeepEqual(successors, before)
+	w.described = time.Now()
+	if isNews {
 		if err := d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Result: runstate.ResultAPIDown}, journal.OutageDetail{Successors: successors}); err != nil {
 			return err
 		}
@@ -91,7 +96,9 @@ func (s *supervisor) reportOutage(known []string) {
 		}
 		w.announced, known = true, nil
 	}
-	if d.Direction == journal.Forward && !w.overdue && outage.IsOverdue(time.Now()) {
+
+	becomesOverdue := !w.overdue && outage.IsOverdue(time.Now())
+	if d.Direction == journal.Forward && becomesOverdue {
 		w.overdue = true
 		d.Progress.Note("the outage lasts longer than expected")
 		for _, line := range outage.Details() {
@@ -114,7 +121,8 @@ func (s *supervisor) APIUp() error {
 	d := s.d
 	announced := d.outage.announced
 	d.apiReturned = true
-	if d.outage = (outageWatch{}); d.pos.Outage == nil {
+	d.outage = outageWatch{}
+	if d.pos.Outage == nil {
 		return nil
 	}
 	if announced {

@@ -27,7 +27,10 @@ func (d *driver) choosePass(ctx context.Context, to journal.Direction, after int
 			return b, err
 		}
 	}
-	if b.Pass > 0 && b.Direction == to && !d.pos.IsPassDone() && (to != journal.Back || b.After == after) {
+
+	isUnfinished := b.Pass > 0 && !d.pos.IsPassDone()
+	hasSameGoal := b.Direction == to && (to != journal.Back || b.After == after)
+	if isUnfinished && hasSameGoal {
 		return b, nil
 	}
 	if err := d.checkDirection(to); err != nil {
@@ -124,12 +127,17 @@ func (d *driver) possibleStates() ([]plan.State, error) {
 // rollbackSteps plans the steps that return the cluster to its state after step number to, or refuses if none can.
 func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, error) {
 	states, err := d.possibleStates()
-	if e, ok := d.Executor.(PartialApplier); ok && err == nil && e.MayBePartial(d.pos.StepInProgress()) {
-		states, err = d.Plan.Problem.AfterStep(d.pos.StepInProgress(), states)
-	}
 	if err != nil {
 		return nil, err
 	}
+
+	if e, ok := d.Executor.(PartialApplier); ok && e.MayBePartial(d.pos.StepInProgress()) {
+		states, err = d.Plan.Problem.AfterStep(d.pos.StepInProgress(), states)
+		if err != nil {
+			return nil, err
+		}
+	}
+
 	found, err := d.Plan.FindRollback(ctx, states, d.pos.Reached, to)
 	if err != nil && d.pos.Reached == len(d.Plan.Steps) { // the status has nothing to add
 		return nil, &RefusedError{Why: err.Error()}

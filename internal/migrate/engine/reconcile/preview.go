@@ -135,7 +135,8 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 		return p, nil
 	}
 	var err error
-	if p.Control, err = runstate.ReadControl(ctx, d.Store, d.cluster, d.id); err != nil {
+	p.Control, err = runstate.ReadControl(ctx, d.Store, d.cluster, d.id)
+	if err != nil {
 		return p, err
 	}
 	if err := d.observe(ctx); err != nil {
@@ -182,7 +183,9 @@ func (v *previewer) previewPass(ctx context.Context, p *Preview) error {
 		step.Approved = approved && s.NeedsApproval
 		p.Steps = append(p.Steps, step)
 	}
-	if p.Steps[0].Begun = d.pos.Begun; !d.pos.Begun {
+
+	p.Steps[0].Begun = d.pos.Begun
+	if !d.pos.Begun {
 		for _, n := range p.Steps[0].Preconditions {
 			p.Checks = append(p.Checks, journal.GateResult{Name: n.Description, Verdict: verdicts[n.Met]})
 		}
@@ -225,7 +228,8 @@ func (v *previewer) previewStep(ctx context.Context, s plan.Planned) (PreviewSte
 		Preconditions: []plan.Precondition{}, Actions: []PreviewAction{},
 	}
 	var err error
-	if step.Preconditions, err = v.requiredPreconditions(s); err != nil {
+	step.Preconditions, err = v.requiredPreconditions(s)
+	if err != nil {
 		return step, err
 	}
 	asking, cancel := context.WithTimeout(ctx, cleanupTimeout)
@@ -267,8 +271,8 @@ func (v *previewer) previewStep(ctx context.Context, s plan.Planned) (PreviewSte
 func (v *previewer) previewAction(ctx context.Context, a Action) PreviewAction {
 	p := PreviewAction{ID: a.ID, What: a.What, Group: a.Group, Node: a.Node, Writes: a.Writes, Commands: a.Commands, Gates: []PreviewGate{}}
 	for _, g := range previewGates(ctx, a.Gates, v.shadow) {
-		// A step that has to be confirmed is unknown until then.
-		p.Gates = append(p.Gates, PreviewGate{GateResult: g, NotYet: g.Verdict == journal.Fail || g.Verdict == journal.Unknown && a.Confirm != ""})
+		awaitsConfirmation := g.Verdict == journal.Unknown && a.Confirm != ""
+		p.Gates = append(p.Gates, PreviewGate{GateResult: g, NotYet: g.Verdict == journal.Fail || awaitsConfirmation})
 	}
 	for _, g := range v.custom {
 		p.Gates = append(p.Gates, PreviewGate{GateResult: g, Custom: true})
@@ -285,7 +289,9 @@ func (v *previewer) plannedCommands(s plan.Planned) []string {
 		}
 	}
 	p := v.Plan.Problem
-	if p.Via != plan.Kops || len(s.How) == 0 || s.ID.EditsSpec() && !s.ID.CreatesLoadBalancer() && !s.ID.DeletesForGood() {
+	runsKops := p.Via == plan.Kops && len(s.How) > 0
+	onlyEditsSpec := s.ID.EditsSpec() && !s.ID.CreatesLoadBalancer() && !s.ID.DeletesForGood()
+	if !runsKops || onlyEditsSpec {
 		return nil
 	}
 	return p.Commands(s.ID, plan.Workspace{})

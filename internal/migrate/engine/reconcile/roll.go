@@ -111,16 +111,20 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 		if absent, ok := errors.AsType[*roll.AbsenceError](err); ok {
 			stopped.Stop.Cause, stopped.Stop.Workloads = runstate.CauseWorkload, missingWorkloads(absent.Absences)
 		}
-		if e.Result, out.Error = runstate.EndedStopped, stopped.Why; ctx.Err() != nil {
+
+		e.Result, out.Error = runstate.EndedStopped, stopped.Why
+		if ctx.Err() != nil {
 			e.Result, out.Error = runstate.EndedInterrupted, "interrupted"
 		} else {
 			sup.terminating = nil // a termination may be what has failed
 		}
 		d.Progress.Outcome(a, out.Error)
+
 		out.Evidence = d.cleanUp(roller.CleanUp, RollCleanupTimeout)
 		if len(sup.left) > 0 {
 			stopped.Stop.Workloads = missingWorkloads(sup.left)
 		}
+
 		out.Cleanup, out.Running = sup.cleanup, d.observeRunningMachines()
 		stopped.Why = redact.Text(appendEvidence(out.Error, out.Evidence))
 		err = stopped
@@ -165,7 +169,8 @@ func (s *supervisor) replacementActionFor(r roll.Replacement) Action {
 func (s *supervisor) Controls(ctx context.Context) (roll.Controls, error) {
 	d := s.d
 	c, err := d.readControl(ctx)
-	return roll.Controls{MaxAway: c.Limit(d.Plan.Problem.Limit()), Pause: c.Paused != nil || c.Abort != nil && d.pos.Pass.Direction != journal.Abort}, err
+
+	return roll.Controls{MaxAway: c.Limit(d.Plan.Problem.Limit()), Pause: c.Paused != nil || d.isAbortDue(c)}, err
 }
 
 func (s *supervisor) CheckLock(ctx context.Context) error { return s.d.checkLock(ctx) }
@@ -237,7 +242,8 @@ func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll
 
 // checkGates returns a [stop] if one of an action's gates does not pass.
 func (s *supervisor) checkGates(ctx context.Context, a Action) error {
-	switch failed, err := s.d.checkAction(ctx, s.step, a); {
+	failed, err := s.d.checkAction(ctx, s.step, a)
+	switch {
 	case err != nil:
 		return err
 	case failed != nil:

@@ -34,7 +34,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	times := timekeeper{cfg.Progress}
 	cfg.Progress = redactedProgress{cfg.Progress}
 	ctx = retry.WithLog(ctx, cfg.Progress.Note)
-	name := cfg.Plan.Problem.Cluster
+
 	held, err := acquireLock(ctx, cfg)
 	if err != nil {
 		return Result{}, err
@@ -49,7 +49,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	defer cancel(nil)
 	context.AfterFunc(alive, func() { cancel(context.Cause(alive)) })
 	d := &driver{
-		Config: cfg, cluster: name, id: runstate.RunID(cfg.Plan), alive: alive, loseLock: loseLock, clusterLock: held, timekeeper: times,
+		Config: cfg, cluster: cfg.Plan.Problem.Cluster, id: runstate.RunID(cfg.Plan), alive: alive, loseLock: loseLock, clusterLock: held, timekeeper: times,
 		writer: journal.Writer{By: held.Owner(), Token: held.Token()},
 	}
 	renewing, stopRenewing := context.WithCancel(alive)
@@ -145,7 +145,8 @@ func (d *driver) run(ctx context.Context) (Result, error) {
 	if lacking := d.missingInputs(begun); len(lacking) > 0 {
 		return Result{}, &MissingError{lacking}
 	}
-	if begun, err = d.cleanUpBeforePass(ctx, begun, d.Direction, d.To); err != nil {
+	begun, err = d.cleanUpBeforePass(ctx, begun, d.Direction, d.To)
+	if err != nil {
 		return Result{}, err
 	}
 	begun.Failing = d.validateCluster(ctx)
@@ -166,20 +167,32 @@ func (d *driver) run(ctx context.Context) (Result, error) {
 	}
 	result, err := d.runRemainingSteps(ctx)
 	for err == nil && result.Ended == abortRequested {
-		if begun, err = d.choosePass(ctx, journal.Abort, 0); err != nil {
-			if refused := new(RefusedError); errors.As(err, &refused) {
-				return d.endRun(ctx, Result{Ended: runstate.EndedStopped, Why: refused.Why, Changed: refused.Changed}, nil)
-			}
-			break
-		}
-		if begun, err = d.cleanUpBeforePass(ctx, begun, journal.Abort, 0); err != nil {
-			break
-		}
-		if err = d.beginPass(ctx, begun); err == nil {
-			result, err = d.runRemainingSteps(ctx)
-		}
+		result, err = d.abort(ctx)
 	}
 	return d.endRun(ctx, result, err)
+}
+
+// abort runs the abort that an operator has requested during the run. One that is refused stops the run.
+func (d *driver) abort(ctx context.Context) (Result, error) {
+	unbegun := Result{Ended: abortRequested}
+
+	begun, err := d.choosePass(ctx, journal.Abort, 0)
+	if refused, ok := errors.AsType[*RefusedError](err); ok {
+		return Result{Ended: runstate.EndedStopped, Why: refused.Why, Changed: refused.Changed}, nil
+	}
+	if err != nil {
+		return unbegun, err
+	}
+
+	begun, err = d.cleanUpBeforePass(ctx, begun, journal.Abort, 0)
+	if err != nil {
+		return unbegun, err
+	}
+	if err := d.beginPass(ctx, begun); err != nil {
+		return unbegun, err
+	}
+
+	return d.runRemainingSteps(ctx)
 }
 
 // commit follows the last refusal of a run. An interrupt either precedes it, or takes effect once the journal has the start of the pass.
@@ -203,10 +216,13 @@ func (d *driver) commit(ctx context.Context) (err error) {
 
 // openJournal reads the journal and derives the position from it.
 func (d *driver) openJournal(ctx context.Context) (err error) {
-	if d.journal, err = journal.Open(ctx, d.Store, runstate.Key(d.cluster, d.id, "journal")); err != nil {
+	d.journal, err = journal.Open(ctx, d.Store, runstate.Key(d.cluster, d.id, "journal"))
+	if err != nil {
 		return err
 	}
-	if d.pos, err = runstate.Replay(d.Plan, d.journal.Entries()); err != nil {
+
+	d.pos, err = runstate.Replay(d.Plan, d.journal.Entries())
+	if err != nil {
 		return fmt.Errorf("journal of run %s: %w", d.id, err)
 	}
 	return nil
@@ -215,14 +231,17 @@ func (d *driver) openJournal(ctx context.Context) (err error) {
 // nothingLeft returns the result of a run that has nothing to do; false if work remains.
 func (d *driver) nothingLeft() (Result, bool) {
 	over := d.pos.FinalResult()
+	isUndone := over == runstate.EndedAborted || over == runstate.EndedRolledBack
+	isAtRest := d.pos.Pass.Number > 0 && d.pos.IsPassDone() && !d.pos.Begun
+
 	switch {
 	case d.Direction == journal.Forward && over == runstate.EndedDone:
 		return Result{Ended: runstate.EndedNothing, Why: "all steps of the plan are done"}, true
 	case d.Direction == journal.Forward && len(d.Plan.Steps) == 0:
 		return Result{Ended: runstate.EndedNothing, Why: "the plan has no steps"}, true
-	case d.Direction == journal.Abort && (over == runstate.EndedAborted || over == runstate.EndedRolledBack):
+	case d.Direction == journal.Abort && isUndone:
 		return Result{Ended: runstate.EndedNothing, Why: "the run " + DescribeOver(over)}, true
-	case d.Direction == journal.Back && d.pos.Pass.Number > 0 && d.pos.Reached <= d.To && !d.pos.Begun && d.pos.IsPassDone():
+	case d.Direction == journal.Back && isAtRest && d.pos.Reached <= d.To:
 		return Result{Ended: runstate.EndedNothing, Why: "the cluster is already in " + DescribeTarget(d.pos.Reached)}, true
 	}
 	return Result{}, false

@@ -73,14 +73,21 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 		case !ok:
 			return d.finishStep(ctx, s)
 		}
-		if !announced && (s.ID.Replaces() == "" || a.Roll != nil || a.Node != "" || a.Manual) { // a rollback may have nothing left to replace
+
+		mayReplaceNodes := a.Roll != nil || a.Node != "" || a.Manual
+		hasNothingToReplace := s.ID.Replaces() != "" && !mayReplaceNodes // as happens in a rollback
+		if !announced && !hasNothingToReplace {
 			d.announce(s)
 			announced = true
 		}
-		if rounds[a.ID]++; rounds[a.ID] > maxRounds {
+
+		rounds[a.ID]++
+		if rounds[a.ID] > maxRounds {
 			return stopf(runstate.CauseError, "action %q had no lasting effect after %d attempts; something may be reverting it", a.What, maxRounds)
 		}
-		switch err := d.runUnlessPaused(ctx, s, a); {
+
+		err = d.runUnlessPaused(ctx, s, a)
+		switch {
 		case errors.Is(err, errRollPaused), errors.Is(err, errWaited):
 			rounds[a.ID]--
 		case err != nil:
@@ -109,7 +116,8 @@ var errWaited = errors.New("the run was paused before the action")
 
 // runUnlessPaused runs an action. If it first has to wait for the operator, it returns errWaited instead.
 func (d *driver) runUnlessPaused(ctx context.Context, s plan.Planned, a Action) error {
-	switch waited, err := d.awaitControl(ctx, s); {
+	waited, err := d.awaitControl(ctx, s)
+	switch {
 	case err != nil:
 		return err
 	case waited:
@@ -167,8 +175,9 @@ func (d *driver) unverifiedActions(ctx context.Context, s plan.Planned, left []A
 		if err := e.Decode(&b.IntentDetail); err != nil {
 			return nil, err
 		}
-		// A roll continues the replacements that were begun.
-		if !isLeft(b.ID) && (b.Node == "" || !isLeft(runstate.RollID)) {
+
+		continuesInRoll := b.Node != "" && isLeft(runstate.RollID)
+		if !isLeft(b.ID) && !continuesInRoll {
 			begun = append(begun, b)
 		}
 	}
@@ -197,7 +206,9 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	if !d.isWithoutAPI() {
 		gates = slices.Concat(gates, d.stepGates(s), d.Gates)
 	}
-	switch failed, err := d.checkGates(ctx, s, Action{}, gates); {
+
+	failed, err := d.checkGates(ctx, s, Action{}, gates)
+	switch {
 	case err != nil:
 		return err
 	case failed != nil:
@@ -206,7 +217,8 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 		return context.Cause(ctx)
 	}
 	if e, ok := d.Executor.(StepPreparer); ok {
-		if err := retry.Call(ctx, func() error { return e.PrepareStep(d.recorder(s, "").attach(ctx), s, d.Progress.Output) }); err != nil {
+		prepare := func() error { return e.PrepareStep(d.recorder(s, "").attach(ctx), s, d.Progress.Output) }
+		if err := retry.Call(ctx, prepare); err != nil {
 			return stopUnknown(ctx, err)
 		}
 	}

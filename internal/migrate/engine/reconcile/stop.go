@@ -63,7 +63,11 @@ func resultOf(err error) (Result, error) {
 // joinErrors is [errors.Join] for two errors, without its line break. A state store that has failed once has nothing to add.
 func joinErrors(first, second error) error {
 	_, storeFailed := errors.AsType[*store.Error](first)
-	if _, again := errors.AsType[*store.Error](second); first == nil || second == nil || storeFailed && again {
+	_, again := errors.AsType[*store.Error](second)
+
+	isOneError := first == nil || second == nil
+	isRepetition := storeFailed && again
+	if isOneError || isRepetition {
 		return cmp.Or(first, second)
 	}
 	return fmt.Errorf("%w; %w", first, second)

@@ -3,7 +3,6 @@ package reconcile
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -30,7 +29,7 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 		if err != nil {
 			return false, stopUnknown(ctx, err)
 		}
-		if c.Abort != nil && d.pos.Pass.Direction != journal.Abort {
+		if d.isAbortDue(c) {
 			if err := d.writeNote(s, "abort", "abort requested "+c.Abort.String()); err != nil {
 				return false, err
 			}
@@ -56,6 +55,11 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 		}
 		sleep(ctx, d.Poll)
 	}
+}
+
+// isAbortDue reports whether an operator has requested an abort, which has not begun.
+func (d *driver) isAbortDue(c runstate.Control) bool {
+	return c.Abort != nil && d.pos.Pass.Direction != journal.Abort
 }
 
 // blocksFor reports whether the run waits in this process for an approval or the end of a pause, as ended says.
@@ -145,10 +149,12 @@ func (d *driver) recheckApproval(ctx context.Context, s plan.Planned) error {
 // waitReason returns what the run must wait for and how the operator ends the wait; empty if it may continue.
 func (d *driver) waitReason(c runstate.Control, s plan.Planned) (ended, why, how string) {
 	_, approved := c.Approval(d.pos.Pass.Number, s)
+	lacksApproval := s.NeedsApproval && !approved
+
 	switch {
 	case c.Paused != nil:
 		return runstate.EndedPaused, "paused " + c.Paused.String(), "end the pause with: " + d.Shell.Muster("reconcile resume").String()
-	case s.NeedsApproval && !d.pos.Begun && !approved:
+	case lacksApproval && !d.pos.Begun:
 		return runstate.EndedWaiting, fmt.Sprintf("step %d waits for approval: %s%s", s.Number, s.Title, runstate.DowntimeNotice(d.Plan.Problem, s.ID)),
 			"approve it with: " + runstate.Commands{Target: d.Shell}.Approve(s.Number).String()
 	}
@@ -157,7 +163,8 @@ func (d *driver) waitReason(c runstate.Control, s plan.Planned) (ended, why, how
 
 // noteContinuation journals who approved a step that is about to start, or else that a pause has ended.
 func (d *driver) noteContinuation(c runstate.Control, s plan.Planned, waited bool) error {
-	if a, ok := c.Approval(d.pos.Pass.Number, s); ok && s.NeedsApproval && !d.pos.Begun {
+	startsWithApproval := s.NeedsApproval && !d.pos.Begun
+	if a, ok := c.Approval(d.pos.Pass.Number, s); ok && startsWithApproval {
 		return d.writeNote(s, "on", "approved "+a.String())
 	}
 	if waited {
@@ -175,7 +182,8 @@ func (d *driver) writeNote(s plan.Planned, result, what string) error {
 // gates pass, if they can in this process.
 func (d *driver) awaitManualAction(ctx context.Context, s plan.Planned, a Action, missing string) error {
 	turn := stop{Ended: runstate.EndedWaiting, Why: fmt.Sprintf("waiting for you: %s: %s", a.What, missing), Confirm: a.Confirm}
-	if !d.Wait || a.Confirm != "" || a.NeedsRestart {
+	needsAnotherProcess := a.Confirm != "" || a.NeedsRestart
+	if !d.Wait || needsAnotherProcess {
 		return turn
 	}
 	d.Progress.Waiting(turn.Why, "the run continues by itself once that is done")
@@ -191,10 +199,14 @@ func (d *driver) awaitManualAction(ctx context.Context, s plan.Planned, a Action
 }
 
 func allGatesPassNow(ctx context.Context, gates []Gate) bool {
-	return !slices.ContainsFunc(gates, func(g Gate) bool {
+	for _, g := range gates {
 		g.Within = 0
-		return g.Await(ctx).Verdict != journal.Pass
-	})
+		if g.Await(ctx).Verdict != journal.Pass {
+			return false
+		}
+	}
+
+	return true
 }
 
 // readControl reads the operators' requests.
