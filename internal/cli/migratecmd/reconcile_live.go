@@ -29,14 +29,11 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 	o.resumeArgs, o.runID = o.flags.args(o.short), consent.Run
 	o.omitsYes, o.installedKops = !o.yes && question.CanAsk(s), cfg.FindKops
 
-	// The entries are only for display, and the run itself reports a journal that cannot be read.
-	earlier, _ := readRun(ctx, s, cfg)
-
 	in, _ := s.In.(*os.File)
 	out := live.NewSpool(console.Redrawing(s.Err))
 	stages := lists.Map(stagesOf(cfg.Plan.StepsToRun()), func(s stage) live.Stage { return live.Stage{Name: s.name, Steps: s.steps} })
 	view := live.New(live.Config{
-		Out: out, In: in, Plan: cfg.Plan, Stages: stages, Journal: earlier.Entries,
+		Out: out, In: in, Plan: cfg.Plan, Stages: stages, Journal: r.Journal(),
 		OperatorApplies: o.flags.OperatorApplies(cfg.Plan.Problem.Via), Verbose: o.verbose, Keys: runKeys(cfg),
 	})
 	if question.CanAsk(s) {

@@ -21,6 +21,8 @@ type History struct {
 	Status runstate.Status
 	Starts []journal.BegunDetail
 	Began  time.Time
+	// Journal has the entries from which the other fields follow.
+	Journal []journal.Entry
 	Position
 }
 
@@ -62,7 +64,7 @@ func ReadHistory(ctx context.Context, st store.Store, file plan.File) (History, 
 
 // HistoryOf returns the history of a run that has been read, when the cluster had a number of runs.
 func HistoryOf(record runstate.Record, runs int) (h History, err error) {
-	h.Plan, h.Position = record.Plan, Position{runs, len(record.Entries)}
+	h.Plan, h.Journal, h.Position = record.Plan, record.Entries, Position{runs, len(record.Entries)}
 	if len(record.Entries) > 0 {
 		h.Began = record.Entries[0].Time
 	}
@@ -75,6 +77,9 @@ func HistoryOf(record runstate.Record, runs int) (h History, err error) {
 	h.Starts, err = record.Starts()
 	return h, err
 }
+
+// Journal returns the entries that the run had when it was opened.
+func (r *Runner) Journal() []journal.Entry { return r.request.History.Journal }
 
 // Last returns the journal's record of the run's most recent start or resumption; zero if there is none.
 func (h History) Last() journal.BegunDetail {
