@@ -123,3 +123,7 @@ func CiliumMountsHosts(version string) bool {
 	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "1.35.%d", &patch)
 	return err == nil && patch >= 2
 }
+
+// LimitsControlPlaneBackOff reports whether the kubelet of a control-plane node restarts a container within a minute, with a minor version
+// of Kubernetes (v1.35.1:nodeup/pkg/model/kubelet.go:697, and v1.36.2:nodeup/pkg/model/kubelet.go:761).
+func LimitsControlPlaneBackOff(kubernetes int) bool { return kubernetes >= 35 }

@@ -17,9 +17,10 @@ import (
 // This file holds Muster to the downtime that its plan announces for the only control-plane node.
 
 var (
-	announcedMinutes = regexp.MustCompile(`"cause": "single-control-plane-node",\s+"minutes": (\d+)`)
-	minutesByHand    = regexp.MustCompile(`about (\d+) min if you replace it yourself`)
-	recoveryMinutes  = regexp.MustCompile(`workers can be NotReady and Services fail until (\d+) min after the API is back`)
+	announcedMinutes  = regexp.MustCompile(`"cause": "single-control-plane-node",\s+"minutes": (\d+)`)
+	schedulingMinutes = regexp.MustCompile(`no pod is scheduled for up to (\d+) min`)
+	minutesByHand     = regexp.MustCompile(`about (\d+) min if you replace the node yourself`)
+	recoveryMinutes   = regexp.MustCompile(`workers can be NotReady and Services fail until (\d+) min after the API is back`)
 )
 
 // readAnnouncement sets c.announced and c.announcedRecovery from the plan of the cluster's run. It returns false if Muster has not run.
@@ -34,6 +35,19 @@ func (c *cluster) readAnnouncement() (hasRun bool) {
 	}
 
 	return len(report) > 0
+}
+
+// announcedScheduling returns for how long after the termination of the only control-plane node no pod may start, by the plan of the
+// cluster's run.
+func (c *cluster) announcedScheduling() time.Duration {
+	report, _ := c.command(muster, "report", "cluster", "--output=json").Output() // that of an unfinished run has an exit code of its own
+
+	announced := findMinutes(schedulingMinutes, report)
+	if announced == 0 {
+		c.Fatalf("the plan does not announce a time without scheduling:\n%s", report)
+	}
+
+	return announced
 }
 
 // findMinutes returns the minutes that a pattern's group matches, or 0.

@@ -55,7 +55,7 @@
 //     would not run again completes on its cordoned node, and a leader with a standby causes no question. Only StatefulSets and the
 //     Deployment that tolerates every taint may ever lack a ready pod.
 //   - webhook: a webhook fails closed for Cilium's pods. muster migrate is blocked, and migrates after the printed kubectl patch. Pods can
-//     be created within a minute of the API's return, also where the webhook still decides.
+//     be created within the time that the plan announces for scheduling, also where the webhook still decides.
 //   - terraform-driven: OpenTofu creates the cluster; gossip to None with --terraform, and kOps's rolling update. Afterwards tofu plan
 //     is empty. terraform-hybrid goes through hybrid.
 //   - terraform-printed: the same without --terraform. Every command that muster reconcile prints goes unchanged to bash -e.
@@ -73,7 +73,8 @@
 //   - successor: the successor of the only control-plane node cannot boot, in five ways. The run stops, and the API stays up.
 //   - spare-volume: a copy of an etcd volume is refused before step 1, as a queued restore is, and stops the run before and after the
 //     termination of that node.
-//   - outage: Muster and then kops rolling-update replace that node.
+//   - outage: Muster and then kops rolling-update replace that node. Each outage is measured until a write succeeds, and until a pod is
+//     scheduled.
 //   - one-replica: the workload has one pod, which needs 20 s to become ready. Muster and then kops rolling-update replace its worker.
 //   - recover: a successor breaks after the old node is gone, and the commands of docs/guides/troubleshooting.md roll back from another
 //     machine. In recover-stuck no volume attaches to any instance, until etcd-manager gives up; the rollback says what helps. recover-etcd has the real Cilium.

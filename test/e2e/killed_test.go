@@ -61,7 +61,7 @@ func (k *killer) runUntilKilled() (wasKilled bool) {
 			step = match[1]
 		}
 		k.approveAll(line)
-		k.removedSuccessors += count(strings.Contains(line, "which was launched to succeed"))
+		k.removedSuccessors += count(strings.Contains(line, "it was launched to succeed"))
 		for _, point := range killPoints {
 			if !wasKilled && point.MatchString(line) && !slices.Contains(k.killed[point], step) {
 				k.must(cmd.Process.Kill())

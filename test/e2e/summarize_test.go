@@ -69,7 +69,7 @@ func TestTheScenariosUnderstandThePlansAnnouncement(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, pattern := range []*regexp.Regexp{announcedMinutes, minutesByHand, recoveryMinutes} {
+	for _, pattern := range []*regexp.Regexp{announcedMinutes, schedulingMinutes, minutesByHand, recoveryMinutes} {
 		if findMinutes(pattern, text) == 0 {
 			t.Errorf("%s does not match:\n%s", pattern, text)
 		}

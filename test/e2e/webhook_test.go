@@ -24,11 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube/typed"
 )
 
-const (
-	webhookName = "pods.policy.example.com"
-	// maxAdmissionDelay is how long after the new API server's first answer it may take until pods can be created.
-	maxAdmissionDelay = time.Minute
-)
+const webhookName = "pods.policy.example.com"
 
 // migrateWithAWebhook migrates a cluster whose only API server reaches a webhook through the pod network, although that webhook has to
 // admit the pods of the pod network.
@@ -50,8 +46,10 @@ func migrateWithAWebhook(c *cluster) {
 	c.logf("the new API server has answered from %s, and through the load balancer from %s", c.clock(returned), c.clock(returnedForClients))
 	c.figure("balancer-after", "%.0fs", returnedForClients.Sub(returned).Seconds())
 
-	c.wantPodsCreatedSoon(metav1.NamespaceSystem, exempted, returned)
-	c.wantPodsCreatedSoon(metav1.NamespaceDefault, covered, returned)
+	// The new API server reaches the webhook only when the pod network's agent has been scheduled on its node.
+	announced := period{oldNode.Terminated(), oldNode.Terminated().Add(c.announcedScheduling())}
+	c.wantPodsCreatedWithin(announced, metav1.NamespaceSystem, exempted, returned)
+	c.wantPodsCreatedWithin(announced, metav1.NamespaceDefault, covered, returned)
 	c.must(c.checkWebhookDecides())
 	c.wantMigrated()
 }
@@ -201,14 +199,16 @@ func (r *probeResults) firstAfter(t time.Time, success bool) probeResult {
 	return probeResult{}
 }
 
-// wantPodsCreatedSoon checks how long after the API's return the first pod of a namespace was admitted.
-func (c *cluster) wantPodsCreatedSoon(namespace string, attempts *probeResults, returned time.Time) {
-	delay := attempts.firstSuccessAfter(returned).Sub(returned)
+// wantPodsCreatedWithin checks that a namespace's first pod after the API's return was admitted within the announced outage.
+func (c *cluster) wantPodsCreatedWithin(announced period, namespace string, attempts *probeResults, returned time.Time) {
+	admitted := attempts.firstSuccessAfter(returned)
+	took, allowed := admitted.Sub(announced.from), announced.to.Sub(announced.from)
 
-	c.logf("pods could be created in %s %.0f s after the API's return", namespace, delay.Seconds())
-	c.figure("pods-created-after."+namespace, "%.0fs", delay.Seconds())
-	if delay > maxAdmissionDelay {
-		c.Errorf("no pod could be created in %s for %.0f s after the API's return, want at most %v; the first error was: %v",
-			namespace, delay.Seconds(), maxAdmissionDelay, attempts.firstAfter(returned, false).err)
+	c.logf("pods could be created in %s %.0f s after the API's return", namespace, admitted.Sub(returned).Seconds())
+	c.figure("pods-created-after."+namespace, "%.0fs", admitted.Sub(returned).Seconds())
+	c.figure("no-pods."+namespace, "%.0fs/%.0fs", took.Seconds(), allowed.Seconds())
+	if took > allowed {
+		c.Errorf("no pod could be created in %s until %.0f s after the termination, and the plan has announced %v; the first error after the API's return was: %v",
+			namespace, took.Seconds(), allowed, attempts.firstAfter(returned, false).err)
 	}
 }

@@ -43,13 +43,16 @@ func withoutKops(t *testing.T) string {
 }
 
 // newTerminalRun returns a run whose next step is the one with an ID.
-func newTerminalRun(t *testing.T, next plan.StepID) *terminalRun {
+func newTerminalRun(t *testing.T, next plan.StepID, changes ...func(*plan.Problem)) *terminalRun {
 	t.Setenv("TERM", "xterm")
 	withoutKops(t)
 	problem := plan.Problem{Cluster: "atlas.k8s.local", Cloud: cluster.AWS, Endpoints: plan.Balancer, Via: plan.Kops, Groups: []plan.Group{
 		{Name: "nodes", Role: cluster.RoleNode, Live: map[string]int{"gossip": 3}},
 		{Name: "control-plane", Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 3}},
 	}}
+	for _, change := range changes {
+		change(&problem)
+	}
 	ofWorkers := []plan.StepID{plan.StepRestoreWorkers, plan.StepRollWorkers}
 	rollbacks := []plan.PlannedRollback{
 		{After: 1}, {After: 2, Steps: ofWorkers}, {After: 3, Steps: ofWorkers}, {After: 4, Steps: append(ofWorkers, plan.StepRollControlPlane)},
@@ -200,6 +203,29 @@ The migration has replaced 3 workers so far.
 Do not run kops update or your pipelines until the run has ended.
 
   continue     muster migrate atlas.k8s.local`)
+}
+
+func TestTheApprovalOfTheOnlyControlPlaneNodeFitsTheScreen(t *testing.T) {
+	r := newTerminalRun(t, plan.StepRollControlPlane, func(p *plan.Problem) {
+		p.Groups[1].Live["gossip"] = 1
+		p.ControlPlaneAddons = []string{
+			"aws-load-balancer-controller", "aws-node-termination-handler", "cert-manager", "cert-manager-cainjector", "cert-manager-webhook",
+			"cilium-operator", "cluster-autoscaler", "ebs-csi-controller",
+		}
+	})
+	r.run()
+	view := r.view()
+	view.printFacts(besideQuestion(r.m.s))
+
+	answered := make(chan error, 1)
+	go func() { answered <- r.m.askAndProceed(t.Context(), view) }()
+	r.term.WantScreen(`atlas.k8s.local: Waiting for approval since {{(?s:.*)}}
+  !  API downtime: about 2 to 4 min, {{(?s:.*)}} 6 min. {{(?s:.*)}}aws-load-balancer-controller,{{(?s:.*)}}3{{\s+}}more
+
+Replace the control plane? [yes/rollback/later]`)
+
+	r.term.Type("later\n")
+	r.print(<-answered)
 }
 
 func TestTheLastApprovalWarnsThatNoRollbackFollows(t *testing.T) {

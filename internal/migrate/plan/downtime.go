@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan/outage"
 )
@@ -15,6 +17,8 @@ type Downtime struct {
 	Cause DowntimeCause `json:"cause"`
 	// Minutes estimates how long it lasts, for each control-plane node that causes it.
 	Minutes int `json:"minutes"`
+	// SchedulingMinutes estimates how long no pod is scheduled, counted from the same moment. It is 0 if scheduling goes on.
+	SchedulingMinutes int `json:"schedulingMinutes,omitempty"`
 	// ExternalOnly means that only external clients lose the API, and nodes keep it.
 	ExternalOnly bool `json:"externalOnly,omitempty"`
 	// Description says who loses the API, why and for how long.
@@ -88,27 +92,66 @@ func (p *Problem) LaunchesSuccessorFirst() bool {
 	return p.Via != Lab && p.Cloud == cluster.AWS && p.controlPlaneNodeCount() == 1 && len(p.GroupsWithRole(cluster.RoleControlPlane)) == 1
 }
 
+// The estimates of a handover, with each limit of the kubelet's back-off.
+var (
+	defaultHandover = sync.OnceValue(func() outage.Estimate { return outage.Expected(outage.DefaultMaxBackOff) })
+	shortHandover   = sync.OnceValue(func() outage.Estimate { return outage.Expected(outage.ShortMaxBackOff) })
+)
+
 func (p *Problem) handoverDowntime() Downtime {
-	usual, slow := outage.Expected()
-	d := Downtime{Cause: SingleControlPlaneNode, Minutes: int(math.Ceil(slow.Minutes()))}
-	d.Description = fmt.Sprintf("about %.0f to %d min, while the only control-plane node hands over to its successor; pods on workers keep running",
-		usual.Minutes(), d.Minutes)
+	expected := defaultHandover()
+	if p.ShortBackOff {
+		expected = shortHandover()
+	}
+
+	d := Downtime{
+		Cause:   SingleControlPlaneNode,
+		Minutes: int(math.Round(expected.LongestAPI.Minutes())), SchedulingMinutes: int(math.Ceil(expected.Scheduling.Minutes())),
+	}
+	d.Description = fmt.Sprintf("about %.0f to %d min, more if the only control-plane node is slow to shut down. "+
+		"Pods on workers keep running, but no pod is scheduled for up to %d min%s",
+		expected.ShortestAPI.Minutes(), d.Minutes, d.SchedulingMinutes, p.describeControlPlaneAddons())
 	if p.Via == Terraform {
-		d.Description += fmt.Sprintf(". It is about %d min if you replace it yourself, and %s", controlPlaneBootMinutes, describeUnreadyWorkers())
+		d.Description += fmt.Sprintf(". The API is down for about %d min if you replace the node yourself, and %s", controlPlaneBootMinutes, describeUnreadyWorkers())
 	}
 
 	return d
 }
 
-// bootDowntime is that of the only control-plane node, if its successor is launched after it is gone.
+// bootDowntime is that of the only control-plane node, if its successor is launched after it is gone. Its scheduler then starts with its
+// API server, and has no back-off to wait for.
 func (p *Problem) bootDowntime() Downtime {
 	d := Downtime{Cause: SingleControlPlaneNode, Minutes: controlPlaneBootMinutes + p.healthCheckMinutes()}
 	d.Description = fmt.Sprintf("about %d min, while the only control-plane node is replaced; pods on workers keep running", d.Minutes)
-	if p.Via != Lab {
-		d.Description += ", but " + describeUnreadyWorkers()
+	if p.Via == Lab {
+		return d
 	}
 
+	d.SchedulingMinutes = d.Minutes
+	d.Description += ", but " + describeUnreadyWorkers() + ". No pod is scheduled without the API" + p.describeControlPlaneAddons()
+
 	return d
+}
+
+// describeControlPlaneAddons continues a sentence about the time without scheduling. It has to fit on the screen of an approval.
+func (p *Problem) describeControlPlaneAddons() string {
+	const mostCharacters = 130
+
+	names := p.ControlPlaneAddons
+	if len(names) == 0 {
+		return ""
+	}
+
+	list := names[0]
+	for n, name := range names[1:] {
+		if len(list)+len(name) > mostCharacters {
+			list += ", and " + humanize.Thousands(len(names)-1-n) + " more"
+			break
+		}
+		list += ", " + name
+	}
+
+	return ". Until then, these have no node: " + list
 }
 
 func describeUnreadyWorkers() string {

@@ -60,21 +60,46 @@ func TestUnreadyWorkersAreAnnouncedUnlessTheSuccessorBootsFirst(t *testing.T) {
 		cloud cluster.Cloud
 		via   plan.Executor
 		nodes int
-		want  string // the end of the description; empty if it must not mention the workers
+		want  string // a part of the description; empty if it must not mention the workers
 	}{
 		{cluster.AWS, plan.Kops, 1, ""},
 		{cluster.AWS, plan.Lab, 1, ""},
 		{cluster.AWS, plan.Terraform, 3, ""},
 		{cluster.Hetzner, plan.Kops, 3, ""},
-		{cluster.AWS, plan.Terraform, 1, "about 5 min if you replace it yourself, and " + unready},
+		{cluster.AWS, plan.Terraform, 1, "about 5 min if you replace the node yourself, and " + unready},
 		{cluster.Hetzner, plan.Kops, 1, "keep running, but " + unready},
 	} {
 		p := plan.Gossiping(tt.nodes, 4)
 		p.Cloud, p.Via = tt.cloud, tt.via
 
 		got := p.Downtime(plan.StepRollControlPlane).Description
-		if !strings.HasSuffix(got, tt.want) || strings.Contains(got, "NotReady") != (tt.want != "") {
+		if !strings.Contains(got, tt.want) || strings.Contains(got, "NotReady") != (tt.want != "") {
 			t.Errorf("%+v: the plan announces %q", tt, got)
+		}
+	}
+}
+
+func TestTheWholeOutageOfTheOnlyControlPlaneNodeIsAnnounced(t *testing.T) {
+	const addons = "these have no node: cilium-operator, cert-manager/webhook"
+
+	for name, tt := range map[string]struct {
+		change          func(*plan.Problem)
+		api, scheduling int
+		says            string
+	}{
+		"up to Kubernetes 1.34":   {func(*plan.Problem) {}, 4, 6, "no pod is scheduled for up to 6 min"},
+		"from Kubernetes 1.35 on": {func(p *plan.Problem) { p.ShortBackOff = true }, 4, 5, "no pod is scheduled for up to 5 min"},
+		"without a handover":      {func(p *plan.Problem) { p.Cloud = cluster.Hetzner }, 5, 5, "No pod is scheduled"},
+	} {
+		p := plan.With(plan.Gossiping(1, 4), tt.change)
+		if text := p.Downtime(plan.StepRollControlPlane).Description; strings.Contains(text, "have no node") {
+			t.Errorf("%s: there is no add-on, and the plan announces %q", name, text)
+		}
+
+		p.ControlPlaneAddons = []string{"cilium-operator", "cert-manager/webhook"}
+		d := p.Downtime(plan.StepRollControlPlane)
+		if d.Minutes != tt.api || d.SchedulingMinutes != tt.scheduling || !strings.Contains(d.Description, tt.says) || !strings.HasSuffix(d.Description, addons) {
+			t.Errorf("%s: the plan announces %+v", name, d)
 		}
 	}
 }

@@ -24,6 +24,8 @@ type Options struct {
 	Nodes map[string]cloudinit.Evidence
 	// BalancedServices counts the Services that have a load balancer, and LocalServices those of them with externalTrafficPolicy Local.
 	BalancedServices, LocalServices int
+	// ControlPlaneAddons is [Problem.ControlPlaneAddons].
+	ControlPlaneAddons []string
 	// Shell is how the commands in blockers reach the cluster. Default: by its name alone.
 	Shell shell.Target
 

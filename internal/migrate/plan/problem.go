@@ -99,6 +99,11 @@ type Problem struct {
 	TrafficWaits int `json:"trafficWaits,omitempty"`
 	// CNIRestarts is in how many batches the CNI is expected to restart its pods after the update; 0 if they keep running.
 	CNIRestarts int `json:"cniRestarts,omitempty"`
+	// ControlPlaneAddons are the workloads that run on the only control-plane node, and can run on no other. Those outside kube-system have
+	// their namespace.
+	ControlPlaneAddons []string `json:"controlPlaneAddons,omitempty"`
+	// ShortBackOff means that kOps limits the back-off of the kubelet on the only control-plane node.
+	ShortBackOff bool `json:"shortBackOff,omitempty"`
 
 	// OwnRoles means that the operator manages the workers' IAM roles: neither kOps nor a plan changes them.
 	OwnRoles bool `json:"ownRoles,omitempty"`

@@ -167,6 +167,7 @@ func (v *Verdict) findPlan(ctx context.Context, seen *observe.Cluster, o Options
 	if w := v.Input.Workloads; w != nil {
 		o.Ask.BalancedServices, o.Ask.LocalServices = w.BalancedServices, w.LocalServices
 	}
+	o.Ask.ControlPlaneAddons = v.Input.Inspection.Run.ControlPlaneAddons
 	v.ask = o.Ask
 	if v.Problem, v.Facts, v.PlanErr = seen.Problem(o.Ask); v.PlanErr != nil {
 		v.Problem = observe.ProblemOfSpec(v.Input, o.Ask)

@@ -138,8 +138,9 @@ func without[T comparable](list []T, item T) []T {
 }
 
 func (n *node) hasLabels(selector map[string]string) bool {
-	for key, value := range selector {
-		if n.labels[key] != value {
+	for key, want := range selector {
+		value, has := n.labels[key]
+		if !has || value != want {
 			return false
 		}
 	}

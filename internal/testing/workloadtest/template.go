@@ -60,6 +60,11 @@ func (w *workload) podSpec(pod string, revision int) corev1.PodSpec {
 	if w.Kind == Job || w.Kind == CronJob {
 		spec.RestartPolicy = corev1.RestartPolicyOnFailure
 	}
+	if w.OnControlPlane {
+		const role = "node-role.kubernetes.io/control-plane"
+		spec.NodeSelector, spec.PriorityClassName = map[string]string{role: ""}, "system-cluster-critical"
+		spec.Tolerations = []corev1.Toleration{{Key: role, Operator: corev1.TolerationOpExists}}
+	}
 	if w.Kind == DaemonSet || w.ToleratesAll {
 		spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
 	}

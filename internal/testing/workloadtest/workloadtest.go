@@ -57,8 +57,10 @@ type Workload struct {
 	NodeSelector map[string]string // default none
 	OnePerNode   bool              // required anti-affinity by hostname
 	ToleratesAll bool              // every taint, and so a cordon too
-	SpreadByHost bool              // a topology spread constraint by hostname, with maxSkew 1 and DoNotSchedule
-	Annotations  map[string]string // of each pod; default none
+	// OnControlPlane makes it a critical add-on that selects and tolerates the control plane, as kOps's controllers do.
+	OnControlPlane bool
+	SpreadByHost   bool              // a topology spread constraint by hostname, with maxSkew 1 and DoNotSchedule
+	Annotations    map[string]string // of each pod; default none
 
 	// VolumeZone is the zone of the PersistentVolume that each pod claims. Default: any zone.
 	VolumeZone string

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"time"
@@ -25,6 +26,11 @@ type Supervisor interface {
 	APIDown(describe func() []journal.Successor) error
 	// APIUp records that it works.
 	APIUp() error
+	// FollowVolumes records when the only control-plane node, which this process has terminated, has released the etcd volumes. It asks
+	// hasReleased until then.
+	FollowVolumes(hasReleased func(id string) bool) error
+	// Discarding records and reports that a successor which has never served is about to be terminated, and why.
+	Discarding(id, reason string) error
 	// Recording returns a context for [RecordState], in the roll's own goroutine.
 	Recording(context.Context) context.Context
 	// IsTerminating reports whether the termination of an instance has begun, and has not failed.
@@ -56,6 +62,8 @@ type outageWatch struct {
 	failingSince, described time.Time
 	// announced and overdue are true once the operator has been told of the outage, and that it lasts longer than announced.
 	announced, overdue bool
+	// volumesFree is true once the journal says so.
+	volumesFree bool
 }
 
 // APIDown journals and reports how the successors are, whenever that has changed.
@@ -85,6 +93,37 @@ func (s *supervisor) APIDown(describe func() []journal.Successor) error {
 	}
 	s.reportOutage(lists.Map(before, journal.Successor.String))
 	return nil
+}
+
+// FollowVolumes journals how long the release has taken. The estimate of the outage rests on that time.
+func (s *supervisor) FollowVolumes(hasReleased func(id string) bool) error {
+	outage := s.d.pos.Outage
+	isOwn := outage != nil && s.IsTerminating(outage.Terminated)
+	if !isOwn || s.d.outage.volumesFree || !hasReleased(outage.Terminated) {
+		return nil
+	}
+
+	s.d.outage.volumesFree = true
+	what := fmt.Sprintf("%s has released the etcd volumes, at most %.0f s after its termination", outage.Terminated, time.Since(outage.TerminatedAt).Seconds())
+
+	return s.noteInstance(runstate.ResultVolumesFree, outage.Terminated, what)
+}
+
+// Discarding differs from Terminating in that no outage follows.
+func (s *supervisor) Discarding(id, reason string) error {
+	what := "terminating " + id + ": " + reason
+	if err := s.noteInstance(runstate.ResultDiscarding, id, what); err != nil {
+		return err
+	}
+
+	s.Note(what)
+	return nil
+}
+
+// noteInstance journals what happens to an instance.
+func (s *supervisor) noteInstance(result, id, what string) error {
+	e := journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Action: s.action, Result: result}
+	return s.d.appendEntry(e, journal.NoteDetail{What: what, Instance: id})
 }
 
 // reportOutage prints what is new. known are the descriptions of the successors at the last call.

@@ -199,9 +199,8 @@ func (s *supervisor) Begin(r roll.Replacement) error {
 // Terminating journals and reports that instance id is about to be terminated, and why.
 func (s *supervisor) Terminating(id, reason string) error {
 	what := "terminating " + id + ": " + reason
-	e := journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Action: s.action, Result: runstate.ResultTerminating}
 	s.d.acted = true
-	if err := s.d.appendEntry(e, journal.NoteDetail{What: what, Instance: id}); err != nil {
+	if err := s.noteInstance(runstate.ResultTerminating, id, what); err != nil {
 		return err
 	}
 	s.terminating = append(s.terminating, id)

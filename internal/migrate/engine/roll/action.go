@@ -16,9 +16,10 @@ const (
 	drain      verb = "drain"
 	terminate  verb = "terminate"
 
-	// The only control-plane node may have a [Handover]. It then has launchSuccessor before drain, and awaitHandover after it.
+	// The only control-plane node may have a [Handover]. It then has launchSuccessor before drain, and evictAddons after it.
+	// launchSuccessor is repeated if the successor has waited for too long.
 	launchSuccessor verb = "launch"
-	awaitHandover   verb = "await"
+	evictAddons     verb = "evict-addons"
 
 	// taint marks a group's outdated nodes, so that evicted pods avoid them and move only once.
 	taint verb = "taint"
@@ -40,7 +41,7 @@ type action struct {
 	// successor is a detached, up-to-date instance that takes a terminated one's place, so that the group launches none.
 	// A rollback finds such instances.
 	successor string
-	// handsOver marks a termination that is the end of a [Handover].
+	// handsOver marks a termination that is the end of a [Handover], and a drain that leaves some pods to evictAddons.
 	handsOver bool
 	// deregisters marks a drain during which the instance is deregistered; see [Target.OnlyAPI].
 	deregisters bool
@@ -68,6 +69,8 @@ func (a action) String() string {
 		return "deregistering " + id + " from its load balancers"
 	case launchSuccessor:
 		return "launching the successor of " + id + ", which keeps serving meanwhile"
+	case evictAddons:
+		return "evicting the last pods of node " + a.instance.Node.Name + ", which have no other node"
 	case drain:
 		if a.deregisters {
 			return "deregistering " + id + " from the API load balancer, and draining it meanwhile"

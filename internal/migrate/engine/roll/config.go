@@ -87,6 +87,8 @@ type Cluster interface {
 	Observe(ctx context.Context) (Snapshot, error)
 	// Drain cordons a node and evicts its pods.
 	Drain(ctx context.Context, node string, log func(string)) error
+	// DrainExceptAddons is Drain for the only control-plane node. It leaves the pods that have no other node, and stop quickly.
+	DrainExceptAddons(ctx context.Context, node string, log func(string)) error
 	// Uncordon reverts Drain's cordon, and nobody else's.
 	Uncordon(ctx context.Context, node string) error
 	// Taint adds or removes the taint of nodes that are scheduled for replacement.
@@ -114,13 +116,12 @@ type Cloud interface {
 // Handover launches the successor of the only control-plane node while that still serves; see package handover. old is its instance, and
 // node its Node.
 type Handover interface {
-	// Launch returns when a successor waits for nothing but the etcd volumes.
+	// Launch returns when a successor waits for nothing but the etcd volumes. Settle has to come first.
 	Launch(ctx context.Context, old, node string) error
-	// AwaitMoment returns when terminating the old instance makes for the shortest outage.
-	AwaitMoment(ctx context.Context, old, node string) error
 	// Complete terminates the old instance.
 	Complete(ctx context.Context, old string) error
-	// Settle ends a handover that has failed or was interrupted, without the API. Otherwise it does nothing.
+	// Settle ends a handover that has failed or was interrupted, without the API. Otherwise it does nothing. It may write to the journal,
+	// so only the roll's own goroutine calls it.
 	Settle(ctx context.Context) error
 }
 

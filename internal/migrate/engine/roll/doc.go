@@ -39,7 +39,8 @@
 // # Invariants
 //
 //   - An instance is terminated only with evidence that it runs no pods, and that no workload needs it; see evidence.go.
-//   - With a [Handover], the only control-plane node is terminated only after its successor has booted.
+//   - With a [Handover], the only control-plane node is terminated only after its successor has booted. Its add-ons that have no other node
+//     are evicted last, when nothing else keeps it.
 //   - Nothing is decided on an incomplete observation.
 //   - No working node is taken out of service while the cluster fails validation.
 //   - The roll never has more nodes away than its limit, and never more than one control-plane node.

@@ -14,7 +14,8 @@ func (v *view) mayTerminate(g *groupView, i *instanceView) (reason string, ok bo
 
 	reason = v.whySafeToTerminate(i)
 	if v.needsHandover(i) {
-		return reason + ", and its successor has booted", reason != "" && v.isAfter(i, awaitHandover) && len(v.controlPlaneFailures(i.ID)) == 0
+		isReady := v.isAfter(i, launchSuccessor) && v.isAfter(i, evictAddons)
+		return reason + ", and its successor has booted", reason != "" && isReady && len(v.controlPlaneFailures(i.ID)) == 0
 	}
 	return reason, reason != "" && (!g.ControlPlane || len(v.controlPlaneFailures(i.ID)) == 0)
 }

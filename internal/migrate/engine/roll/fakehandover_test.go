@@ -22,7 +22,25 @@ func (w *fakeCluster) onlyNodeServes() bool {
 
 func (w *fakeCluster) newHandover() *handover.Handover {
 	g := onlyGroup{w}
-	return handover.New(handover.Config{Cloud: g, Prober: g, CheckLock: w.CheckLock, Log: w.Log, Interval: 10 * time.Second, BootTimeout: 4 * time.Minute})
+	discarding := func(id, reason string) error {
+		w.Log("terminating " + id + ": " + reason)
+		return nil
+	}
+
+	return handover.New(handover.Config{Cloud: g, Prober: g, CheckLock: w.CheckLock, Discarding: discarding, Log: w.Log, Interval: 10 * time.Second, BootTimeout: 4 * time.Minute})
+}
+
+// DrainExceptAddons leaves pods on the node, so that the test fails if no other drain precedes its termination.
+func (w *fakeCluster) DrainExceptAddons(ctx context.Context, node string, log func(string)) error {
+	err := w.Drain(ctx, node, log)
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, m := range w.groups[0].machines {
+		m.hasPods = m.hasPods || m.Outdated && m.registered()
+	}
+
+	return err
 }
 
 // onlyGroup is the control plane's group, and the pod that watches a successor. It fails the test when a handover breaks an invariant.

@@ -115,13 +115,16 @@ func (s *groupScheduler) continueReplacements() {
 		case s.all.needsHandover(i) && i.Node != nil && !i.hasDone(launchSuccessor):
 			s.addAction(launchSuccessor, i)
 		case i.hasDone(drain) && s.all.isKeptForPods(i) && i.Node.Cordoned:
-		case s.all.needsHandover(i) && i.Node != nil && s.all.whySafeToTerminate(i) != "" && !i.hasDone(awaitHandover):
-			s.addAction(awaitHandover, i)
+		case s.all.isHandingOver(i) && s.all.hasStaleSuccessor(i):
+			s.addAction(launchSuccessor, i)
+		case s.all.isHandingOver(i) && !i.hasDone(evictAddons):
+			s.addAction(evictAddons, i)
 		case s.all.whySafeToTerminate(i) != "" && i.status != joining:
 			s.scheduleTermination(i)
 		case i.Node == nil || s.all.history.tainting[s.Name] || i.hasDone(drain) && i.Node.Cordoned:
 		case s.tryTakeOutOfService(i):
-			s.addAction(drain, i)
+			leavesAddons := i.hasDone(launchSuccessor) && !i.hasDone(evictAddons)
+			s.all.actions = append(s.all.actions, action{verb: drain, group: s.Name, instance: i.Instance, handsOver: leavesAddons})
 		case !i.isDetached() && !s.all.isBlocked(i) && s.spare < 0 && s.freeSurge > 0:
 			// An earlier process began without surge, or the spare node has failed since.
 			s.freeSurge--

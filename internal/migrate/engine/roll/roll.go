@@ -212,6 +212,11 @@ func (r *Roll) startAction(ctx, waits context.Context, a action) error {
 			return r.unlessUnanswered(ctx, a, err)
 		}
 	}
+	if a.verb == launchSuccessor { // an earlier one has waited for too long, or for an unknown time
+		if err := r.Handover.Settle(ctx); err != nil {
+			return r.unlessUnanswered(ctx, a, err)
+		}
+	}
 	if r.history.startsReplacement(a) {
 		if err := r.Supervisor.Begin(Replacement{Group: a.group, ID: a.instance.ID}); err != nil {
 			return err
@@ -221,13 +226,13 @@ func (r *Roll) startAction(ctx, waits context.Context, a action) error {
 		if err := r.Supervisor.Terminating(a.instance.ID, a.reason); err != nil {
 			return err
 		}
-	} else if !r.successorFirst || a.verb != deregister && a.verb != awaitHandover { // a handover reports its own progress
+	} else if !r.successorFirst || a.verb != deregister { // a handover reports its own progress
 		r.Supervisor.Log(a.String())
 	}
 	if a.verb != terminate && a.verb != detach {
 		ctx = waits
 	}
-	if soon := time.Now().Add(r.Interval / 10); a.verb == drain && soon.Before(r.due) {
+	if soon := time.Now().Add(r.Interval / 10); (a.verb == drain || a.verb == evictAddons) && soon.Before(r.due) {
 		r.due = soon // a drain evicts what the next observation allows
 	}
 	r.history.beginAction(a, time.Now())
@@ -246,9 +251,12 @@ func (r *Roll) performAction(ctx context.Context, a action) error {
 		return r.Cloud.Register(ctx, i)
 	case launchSuccessor:
 		return r.Handover.Launch(ctx, i.ID, i.Node.Name)
-	case awaitHandover:
-		return r.Handover.AwaitMoment(ctx, i.ID, i.Node.Name)
+	case evictAddons:
+		return r.drain(ctx, i)
 	case drain:
+		if a.handsOver {
+			return r.Cluster.DrainExceptAddons(ctx, i.Node.Name, log)
+		}
 		if a.deregisters {
 			return r.drainDuringDeregistration(ctx, i)
 		}
@@ -317,7 +325,9 @@ func (r *Roll) unlessUnanswered(ctx context.Context, a action, err error) error 
 		return err
 	}
 	h.unanswered++
-	delete(h.done, awaitHandover) // its moment will have passed
+	if a.verb == launchSuccessor { // the earlier successor may be gone
+		delete(h.done, launchSuccessor)
+	}
 	new(retry.Notice).Report(ctx, err)
 	return nil
 }

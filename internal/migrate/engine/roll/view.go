@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/plan/limit"
+	"github.com/muster-dev/muster/internal/migrate/plan/outage"
 )
 
 // status is an instance's state in the roll.
@@ -205,6 +206,22 @@ func (v *view) resolveLimits() {
 // needsHandover reports whether an instance is replaced by a [Handover]. A broken node in a rollback is not: it could not watch its successor.
 func (v *view) needsHandover(i *instanceView) bool {
 	return v.successorFirst && i.Outdated && (i.hasBegun(launchSuccessor) || i.Node != nil && (i.isHealthy() || !v.Rollback))
+}
+
+// isHandingOver reports whether an instance that needs a [Handover] has been drained, at least of all but its add-ons.
+func (v *view) isHandingOver(i *instanceView) bool {
+	return v.needsHandover(i) && i.Node != nil && !i.hasBegun(terminate) && v.whySafeToTerminate(i) != ""
+}
+
+// hasStaleSuccessor reports whether a successor has waited for so long that its kubelet would delay the API server, and a new one could
+// take over as soon as it has booted. The limit is lower while the add-ons still run, so that they are not down during that boot.
+func (v *view) hasStaleSuccessor(i *instanceView) bool {
+	longest := outage.MaxWait
+	if !i.hasDone(evictAddons) {
+		longest -= outage.AddonDrain
+	}
+
+	return v.Time.Sub(i.done[launchSuccessor]) > longest && len(v.controlPlaneFailures(i.ID)) == 0
 }
 
 // expectsNewsSoon reports whether pods are starting, on a new node or after an eviction. Each stage of that takes seconds, and the next

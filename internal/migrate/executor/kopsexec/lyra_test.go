@@ -90,6 +90,8 @@ func (unsupervised) Begin(roll.Replacement) error                               
 func (unsupervised) Terminating(string, string) error                                { return nil }
 func (unsupervised) Finish(context.Context, []roll.Replacement, roll.Progress) error { return nil }
 func (unsupervised) APIDown(func() []journal.Successor) error                        { return nil }
+func (unsupervised) FollowVolumes(func(string) bool) error                           { return nil }
+func (unsupervised) Discarding(string, string) error                                 { return nil }
 func (unsupervised) APIUp() error                                                    { return nil }
 func (unsupervised) LeaveWorkloads([]roll.Absence)                                   {}
 func (unsupervised) GiveUp(string, string) error                                     { return nil }

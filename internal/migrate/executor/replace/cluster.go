@@ -114,6 +114,9 @@ func (c *rollCluster) reportAPI(ctx context.Context, w step.Snapshot, s roll.Sna
 	switch {
 	case c.step.ID.Replaces() != cluster.RoleControlPlane || ctx.Err() != nil:
 	case api != recovery.Ready:
+		if err := c.sup.FollowVolumes(func(id string) bool { return hasReleasedVolumes(ctx, w, id) }); err != nil {
+			return err
+		}
 		return c.sup.APIDown(func() []journal.Successor { return c.describeSuccessors(ctx, w, c.journal) })
 	case slices.ContainsFunc(s.Groups, hasNode):
 		return c.sup.APIUp()
@@ -123,10 +126,17 @@ func (c *rollCluster) reportAPI(ctx context.Context, w step.Snapshot, s roll.Sna
 
 // Drain cordons a node and evicts its pods, retrying errors within DrainWithin. Blocked pods and a denial are definite results.
 func (c *rollCluster) Drain(ctx context.Context, node string, log func(string)) error {
-	return c.drainNode(ctx, node, log, drain.Traffic{})
+	if c.replacesOnlyControlPlaneNode() {
+		if err := c.DrainExceptAddons(ctx, node, log); err != nil {
+			return err
+		}
+	}
+
+	return c.drainNode(ctx, node, log, drain.Config{})
 }
 
-func (c *rollCluster) drainNode(ctx context.Context, node string, log func(string), balancers drain.Traffic) error {
+// drainNode completes config, of which the caller sets only Leaves and Traffic.
+func (c *rollCluster) drainNode(ctx context.Context, node string, log func(string), config drain.Config) error {
 	paced := c.watch.BeginDrain(node)
 	defer paced.End()
 
@@ -135,7 +145,7 @@ func (c *rollCluster) drainNode(ctx context.Context, node string, log func(strin
 		since := slices.MaxFunc([]time.Time{began, paced.HeldUp(), c.heldUpByTraffic(node)}, time.Time.Compare)
 		return since.Add(c.DrainWithin)
 	}
-	config := drain.Config{Client: c.env.Kube, RetryInterval: min(c.env.Poll, drain.DefaultRetryInterval), Pacer: paced, Traffic: balancers}
+	config.Client, config.RetryInterval, config.Pacer = c.env.Kube, min(c.env.Poll, drain.DefaultRetryInterval), paced
 	config.OnWait = func(line string, first drain.BlockedPod) {
 		c.sup.Awaiting(roll.Wait{Subject: subject, What: line, Budget: first.Budget, Since: began, Until: deadline()})
 	}

@@ -22,14 +22,14 @@ import (
 )
 
 // newHandover returns what launches the successor of the only control-plane node first; nil for any other cluster.
-func (r *Replacer) newHandover(sup roll.Supervisor) roll.Handover {
+func (r *Replacer) newHandover(sup reconcile.Supervisor) roll.Handover {
 	if !r.env.OnAWS() || !r.env.Problem.LaunchesSuccessorFirst() {
 		return nil
 	}
 	group := &onlyControlPlaneGroup{Replacer: r, name: r.env.Problem.GroupsWithRole(cluster.RoleControlPlane)[0].Name}
 	return handover.New(handover.Config{
 		Cloud: group, Prober: bootprobe.Boot{Kube: r.env.Kube, PauseImage: group.pauseImage},
-		CheckLock: sup.CheckLock, Log: sup.Log, Interval: r.env.Poll, BootTimeout: r.env.JoinWithin,
+		CheckLock: sup.CheckLock, Discarding: sup.Discarding, Log: sup.Log, Interval: r.env.Poll, BootTimeout: r.env.JoinWithin,
 	})
 }
 
@@ -117,6 +117,14 @@ func (g *onlyControlPlaneGroup) pauseImage(ctx context.Context, name string) (st
 		return "", err
 	}
 	return g.last.PauseImage(g.name, node), nil
+}
+
+// hasReleasedVolumes reports whether the cloud shows the etcd volumes, and none is attached to an instance.
+func hasReleasedVolumes(ctx context.Context, w step.Snapshot, id string) bool {
+	volumes, err := w.EtcdVolumes(ctx)
+	isAttached := func(v cloud.EtcdVolume) bool { return v.Instance == id }
+
+	return err == nil && len(volumes) > 0 && !slices.ContainsFunc(volumes, isAttached)
 }
 
 // mayServe reports whether the API server of a control-plane instance accepts connections, or the cloud does not show that. Without

@@ -119,6 +119,8 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index st
 	for _, n := range index.All() {
 		works[n.Name] = health.NodeProblem(n) == "" && !drain.IsDraining(n)
 	}
+	awaitsControlPlane := c.awaitsControlPlane(inv, index, works)
+
 	err = c.env.EachPod(ctx, func(p *corev1.Pod) {
 		inv.pods = append(inv.pods, workload.Summarize(p))
 		if !health.IsFinished(p) && !c.isIgnoredPod(p) {
@@ -132,6 +134,8 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index st
 		inv.noteDownPod(p, fails)
 		switch {
 		case !fails || c.isIgnoredPod(p):
+		case awaitsControlPlane(p):
+			failures = append(failures, roll.Failure{Subject: f.Subject, Reason: workload.AwaitsControlPlane})
 		case !health.BelongsToNode(p):
 			failures = append(failures, f)
 		case inv.owned[node]:

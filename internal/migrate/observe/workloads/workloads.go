@@ -49,6 +49,7 @@ func Inspect(ctx context.Context, c *observe.Cluster, api API, o Options) error 
 	run := &c.Inspection.Run
 	run.Health, run.PodRanges, run.Budgets, run.Workloads = &x.status, x.nodes.podRanges(), x.budgets.blockingBudgets(), x.applications.found()
 	run.BarePods, run.NodeSettings, run.NodeVolumes, run.ZonalVolumes = x.bare, x.settings.settings(), x.volumes.found, x.volumes.zonal
+	run.ControlPlaneAddons = x.addons.names()
 
 	dropManagedSettings(ctx, c, api)
 
@@ -63,6 +64,7 @@ type indexes struct {
 	status audit.Health
 	bare   []audit.PodName
 
+	addons       *addonIndex
 	applications *applicationIndex
 	budgets      budgetIndex
 	hooks        *webhookIndex
@@ -91,6 +93,7 @@ func readIndexes(ctx context.Context, c *observe.Cluster, api API, o Options) (x
 	x.hooks, err = readWebhookIndex(ctx, api)
 	noteFailedRead(c, audit.GapWebhooks, err)
 
+	x.addons = newAddonIndex(x.nodes, x.groups)
 	x.volumes = newVolumeIndex(x.nodes, x.groups, c.Cloud)
 	x.settings = newSettingIndex(x.nodes, x.groups, c.Features)
 	x.room = newRoomIndex(x.nodes, x.groups, c.Inspection.Run.Capacity)
@@ -120,6 +123,7 @@ func (x *indexes) recordPod(p *corev1.Pod) {
 	}
 
 	g, onInstance := x.groups[p.Spec.NodeName]
+	x.addons.recordPod(p)
 	x.applications.recordPod(p, g)
 	x.hooks.recordPod(p, g.Role, x.budgets)
 	x.room.recordPod(p)

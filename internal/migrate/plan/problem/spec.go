@@ -37,6 +37,10 @@ func newBuilder(c *cluster.Cluster, r kops.Release, o *cloud.Observation, a plan
 		p.Kubernetes = fmt.Sprintf("1.%d", minor)
 	}
 	p.VPCPodNetwork = c.VPCPodNetwork
+	if c.Size(cluster.RoleControlPlane) == 1 {
+		minor, _ := c.KubernetesMinor() // an unknown version gets the longer estimate
+		p.ControlPlaneAddons, p.ShortBackOff = a.ControlPlaneAddons, kops.LimitsControlPlaneBackOff(minor)
+	}
 	p.Karpenter = slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return g.Karpenter })
 	p.ClientsUseNodes = c.Cloud == cluster.OpenStack && !c.GetsBalancer()
 	p.chooseTool(a.Via, cloud.SignOfTerraform(c, o))

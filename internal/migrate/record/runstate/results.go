@@ -17,6 +17,10 @@ const (
 	ResultDone = "done"
 	// ResultTerminating is the result of the note that precedes the termination of an instance.
 	ResultTerminating = "terminating"
+	// ResultDiscarding is the result of the note that precedes the termination of a successor that has never served.
+	ResultDiscarding = "discarding"
+	// ResultVolumesFree is the result of the note that the terminated control-plane node has released the etcd volumes.
+	ResultVolumesFree = "volumes-free"
 	// ResultClusterState is the result of a [StateNote].
 	ResultClusterState = "cluster-state"
 	// ResultGivenUp is the result of a note whose detail is a [journal.Workload] that the run goes on without.

@@ -20,6 +20,8 @@ type Downtime struct {
 	Step      int               `json:"step"` // its number among those of its direction
 	// Measured has, for each probe source, the path with the shortest gap. It is empty if nothing was measured.
 	Measured []probe.Availability `json:"measured"`
+	// Events say which successors were terminated unused, and when the old node released the etcd volumes.
+	Events []string `json:"events,omitempty"`
 }
 
 // recordDowntime attributes measurements to the step at index i of the report, if it has announced downtime.
@@ -45,7 +47,7 @@ func (b *builder) downtimes() (all []Downtime) {
 		if announced.IsZero() || len(s.Actions) == 0 {
 			continue
 		}
-		d := Downtime{Downtime: announced, Direction: s.Direction, Step: s.Number, Measured: []probe.Availability{}}
+		d := Downtime{Downtime: announced, Direction: s.Direction, Step: s.Number, Measured: []probe.Availability{}, Events: b.downtimeEvents[i]}
 		sources := lists.Map(b.duringDowntime[i], func(a probe.Availability) string { return a.ProbeSource })
 		slices.Sort(sources)
 		for _, v := range slices.Compact(sources) {
@@ -61,15 +63,15 @@ func (d Downtime) stepLabel() string {
 	return MigrationStep{Direction: d.Direction, Number: d.Step}.label()
 }
 
-// measuredLines describes the measurements, one line for each probe source.
+// measuredLines describes the measurements, one line for each probe source, and then the events.
 func (d Downtime) measuredLines() (lines []string) {
 	for _, a := range d.Measured {
 		lines = append(lines, fmt.Sprintf("measured from %s: longest gap %s, %s of %s probes failed", a.ProbeSource, FormatGap(a.Longest), humanize.Thousands(a.Failed), humanize.Thousands(a.Sent)))
 	}
 	if lines == nil {
-		return []string{"not measured"}
+		lines = []string{"not measured"}
 	}
-	return lines
+	return append(lines, d.Events...)
 }
 
 func (m Migration) writeDowntimeSection(b *strings.Builder) {

@@ -17,7 +17,7 @@ import (
 // FromJournal makes the report of a plan from the entries of its journal, oldest first. It fails if an entry belongs to
 // another plan or cannot be decoded.
 func FromJournal(f plan.File, entries []journal.Entry) (Migration, error) {
-	b := builder{file: f, facts: f.Observed, pathIndex: map[pathKey]int{}, duringDowntime: map[int][]probe.Availability{}}
+	b := builder{file: f, facts: f.Observed, pathIndex: map[pathKey]int{}, duringDowntime: map[int][]probe.Availability{}, downtimeEvents: map[int][]string{}}
 	b.m = Migration{
 		Format: MigrationFormat, Cluster: f.Problem.Cluster, From: string(f.Problem.StartMode()), To: string(f.Problem.To),
 		Via: string(f.Problem.Via), Plan: f.ID,
@@ -71,6 +71,7 @@ type builder struct {
 	first     int                 // index of its first step in m.Steps
 
 	duringDowntime map[int][]probe.Availability // by index in m.Steps
+	downtimeEvents map[int][]string             // by the same index
 }
 
 type pathKey struct {
@@ -315,6 +316,14 @@ func (b *builder) addNote(e journal.Entry, d journal.NoteDetail) error {
 	}
 	if e.Result == runstate.ResultDecisions {
 		return nil // see [Migration.Account]
+	}
+	if e.Result == runstate.ResultDiscarding || e.Result == runstate.ResultVolumesFree {
+		i := b.stepIndex(e)
+		isAnnounced := i >= 0 && !b.file.Problem.Downtime(b.m.Steps[i].ID).IsZero()
+		if isAnnounced {
+			b.downtimeEvents[i] = append(b.downtimeEvents[i], d.What)
+			return nil
+		}
 	}
 	if d.Instance != "" && e.Action != "" {
 		a, _, err := b.updateAction(e)

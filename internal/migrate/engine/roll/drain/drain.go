@@ -12,8 +12,8 @@
 // are evicted too, and reported by name.
 //
 // Invariants: a node cordoned by somebody else is never uncordoned here; Node
-// returns nil only if no evictable pod is left, the node is gone, or the pods that are
-// left were evicted from an unreachable node and their grace period has ended.
+// returns nil only if no pod that it has to evict is left, the node is gone, or the pods that
+// are left were evicted from an unreachable node and their grace period has ended.
 package drain
 
 import (
@@ -57,6 +57,8 @@ type Config struct {
 	OnWait func(line string, first BlockedPod)
 	// Pacer decides when each pod is evicted. Default: all at once.
 	Pacer Pacer
+	// Leaves selects pods that stay on the node, for a later drain. Default: none do.
+	Leaves func(*corev1.Pod) bool
 	// Traffic lets load balancers delay the drain. Default: they do not.
 	Traffic Traffic
 }
@@ -193,7 +195,9 @@ func (d *drainer) logf(format string, args ...any) {
 
 func (d *drainer) listEvictablePods(ctx context.Context) ([]corev1.Pod, error) {
 	pods, err := Pods(ctx, d.Client, d.node)
-	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return !health.IsEvictable(&p) }), err
+	stays := func(p corev1.Pod) bool { return !health.IsEvictable(&p) || d.Leaves != nil && d.Leaves(&p) }
+
+	return slices.DeleteFunc(pods, stays), err
 }
 
 // evictAll evicts the pods in parallel, each when its turn has come, and waits until they are gone.

@@ -96,7 +96,9 @@ type Config struct {
 	Prober Prober
 	// CheckLock fails unless this process may change the cluster. It is called before each termination.
 	CheckLock func(context.Context) error
-	Log       func(line string)
+	// Discarding records that a successor which has never served is about to be terminated. Only [Handover.Settle] calls it.
+	Discarding func(id, reason string) error
+	Log        func(line string)
 	// Interval is the time between two observations of the cloud.
 	Interval time.Duration
 	// BootTimeout bounds the time from the launch until the successor's API server starts.
@@ -121,17 +123,15 @@ type BootError struct{ why string }
 
 func (e *BootError) Error() string { return e.why + "; the old control-plane node was not terminated" }
 
-// probeInterval is short, because the moment of the termination counts from the first sight of the API server.
+// probeInterval is short, because the successor's back-off grows from the first start of its API server.
 const probeInterval = time.Second
 
 // slowBoot is the time after which a boot is worth a look. Muster removes an instance that does not boot, and its logs with it.
 const slowBoot = 4 * time.Minute
 
-// Launch launches the successor of an instance that runs a Node, and returns when its API server has started.
+// Launch launches the successor of an instance that runs a Node, and returns when its API server has started. The caller has called
+// [Handover.Settle].
 func (h *Handover) Launch(ctx context.Context, old, node string) error {
-	if err := h.Settle(ctx); err != nil { // one that has waited for an unknown time is of no use
-		return err
-	}
 	earlierFailure, _ := h.Cloud.LaunchFailure(ctx) // without it, only the timeout ends the wait
 	if err := h.Cloud.Enlarge(ctx); err != nil {
 		return err
@@ -222,22 +222,6 @@ func (h *Handover) stopProbing(ctx context.Context) {
 	}
 }
 
-// AwaitMoment returns when terminating the old instance makes for the shortest outage. If the successor has waited for too long,
-// as during a slow drain, it launches another.
-func (h *Handover) AwaitMoment(ctx context.Context, old, node string) error {
-	if time.Since(h.started) > outage.Moment {
-		h.Log(h.successor.ID + " has waited for so long that its kubelet would delay the API server; launching another successor")
-		if err := h.Launch(ctx, old, node); err != nil {
-			return err
-		}
-	}
-	wait := time.Until(h.started.Add(outage.Moment))
-	if wait >= time.Second {
-		h.Log(fmt.Sprintf("waiting %s, so that the volumes are free just before %s looks for them", humanize.Duration(wait.Round(time.Second)), h.successor.ID))
-	}
-	return timing.Sleep(ctx, wait)
-}
-
 // Complete terminates the old instance. From its second change on, the API returns even if this process dies.
 func (h *Handover) Complete(ctx context.Context, old string) error {
 	g, err := h.Cloud.Observe(ctx)
@@ -276,7 +260,9 @@ func (h *Handover) checkSuccessorHasNoVolume(ctx context.Context, old string) er
 // Settle ends a handover that has failed or was interrupted, and otherwise does nothing. It does not need the API. While the old
 // instance runs, it has the volumes, and the successor is removed. Afterwards the handover is completed.
 func (h *Handover) Settle(ctx context.Context) error {
+	booted, started := h.successor.ID, h.started
 	*h = Handover{Config: h.Config}
+
 	g, err := h.Cloud.Observe(ctx)
 	if err != nil || !g.Enlarged {
 		return err
@@ -291,9 +277,17 @@ func (h *Handover) Settle(ctx context.Context) error {
 		if i.ID == kept.ID {
 			continue
 		}
-		if i.Running {
-			h.Log(fmt.Sprintf("removing %s, which was launched to succeed %s", i.ID, kept.ID))
+
+		reason := "it was launched to succeed " + kept.ID + ", and has never served"
+		if i.ID == booted && !started.IsZero() && time.Since(started) > outage.MaxWait-outage.AddonDrain {
+			reason += "; its back-off has grown for " + humanize.Duration(time.Since(started).Round(time.Second)) + ", and would prolong the outage"
 		}
+		if i.Running {
+			if err := h.Discarding(i.ID, reason); err != nil {
+				return err
+			}
+		}
+
 		if err := h.retire(ctx, i.ID); err != nil {
 			return err
 		}

@@ -273,6 +273,9 @@ func (d *decider) isCrowdedOut(m *move, p progress) bool {
 	return p.firstNodeless.trouble.bySpread && d.proven[m.Owner]
 }
 
+// AwaitsControlPlane describes a pod that fits on no node while a control-plane node is being replaced.
+const AwaitsControlPlane = "waits for the new control-plane node, as expected"
+
 func (d *decider) whyNodeless(e *entry, m *move, p progress) hindrance {
 	s := cmp.Or(d.pods[m.Successor], p.firstNodeless)
 	h := hindrance{reason: "pod " + s.Name + " " + s.trouble.text, trouble: s.trouble, pod: s, paused: true}
@@ -284,6 +287,12 @@ func (d *decider) whyNodeless(e *entry, m *move, p progress) hindrance {
 	// A pod that had no node before may have taken the new one, and will make up for the missing pod.
 	isMadeUp := e.Capacity > 0 && d.tally(e).starting > 0
 	h.excused = d.booting || p.terminates || isMadeUp || d.isReplacingNodeFor(e, m)
+
+	// The scheduler's reasons would read like a fault, although the pod is expected to be pending.
+	awaitsControlPlane := d.ControlPlane && !d.stopping && (d.booting || d.isReplacingNodeFor(e, m))
+	if awaitsControlPlane {
+		h.reason = "pod " + s.Name + " " + AwaitsControlPlane
+	}
 
 	return h
 }
