@@ -100,7 +100,16 @@ func TestAWSFindsTheTargetsBehindADNSName(t *testing.T) {
 		t.Errorf("behind %s are %+v, %v; want two target groups with two targets", *found.LoadBalancers[0].DNSName, groups, err)
 	}
 
-	for _, name := range []string{"shop.example.com", "192.0.2.1", "internal-gone-123.us-east-1.elb.amazonaws.com"} {
+	listed, err := w.ELBv2.DescribeTargetGroups(t.Context(), &elasticloadbalancingv2.DescribeTargetGroupsInput{LoadBalancerArn: &w.Balancer})
+	if err != nil {
+		t.Fatal(err)
+	}
+	arn := *listed.TargetGroups[0].TargetGroupArn
+	if groups, err := o.TargetsBehind(t.Context(), arn); err != nil || len(groups) != 1 || len(groups[0].Targets) != 2 {
+		t.Errorf("in %s are %+v, %v; want two targets", arn, groups, err)
+	}
+
+	for _, name := range []string{arn + "0", "shop.example.com", "192.0.2.1", "internal-gone-123.us-east-1.elb.amazonaws.com"} {
 		if groups, err := o.TargetsBehind(t.Context(), name); !errors.Is(err, cloud.ErrNotFound) {
 			t.Errorf("behind %s are %+v, %v; want that it is not found", name, groups, err)
 		}

@@ -11,6 +11,7 @@ import (
 	elbtypes "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancing/types"
 	elbv2 "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
 	"github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2/types"
+	"github.com/aws/smithy-go"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
@@ -29,14 +30,11 @@ func (o *Operator) TargetsOfGroup(ctx context.Context, group string) (all []clou
 	// A group may still name what is deleted.
 	l := o.newLookup()
 	for _, arn := range g.TargetGroupARNs {
-		_, name, _ := strings.Cut(arn, ":targetgroup/")
-		name, _, _ = strings.Cut(name, "/")
-
-		targets, err := l.targetHealth(ctx, types.TargetGroup{TargetGroupArn: &arn, TargetGroupName: &name})
+		found, err := l.targetsOfARN(ctx, arn)
 		if err != nil && !errors.Is(err, cloud.ErrNotFound) {
 			return nil, err
 		}
-		all = append(all, cloud.TargetGroup{Name: name, Targets: targets})
+		all = append(all, found...)
 	}
 	for _, name := range g.LoadBalancerNames {
 		found, err := l.classicTargets(ctx, name)
@@ -49,11 +47,28 @@ func (o *Operator) TargetsOfGroup(ctx context.Context, group string) (all []clou
 	return all, nil
 }
 
-// TargetsBehind returns the targets of the load balancer with a DNS name. If the account has none, the error is [cloud.ErrNotFound].
+func (l *lookup) targetsOfARN(ctx context.Context, arn string) ([]cloud.TargetGroup, error) {
+	_, name, _ := strings.Cut(arn, ":targetgroup/")
+	name, _, _ = strings.Cut(name, "/")
+
+	targets, err := l.targetHealth(ctx, types.TargetGroup{TargetGroupArn: &arn, TargetGroupName: &name})
+	return []cloud.TargetGroup{{Name: name, Targets: targets}}, err
+}
+
+// TargetsBehind returns the targets of the load balancer with a DNS name, or of the target group with an ARN. If the account has none,
+// the error is [cloud.ErrNotFound].
 func (o *Operator) TargetsBehind(ctx context.Context, dnsName string) (all []cloud.TargetGroup, err error) {
 	defer func() { err = wrap(err, "read the load balancer %s", dnsName) }()
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
+
+	if strings.HasPrefix(dnsName, "arn:") {
+		found, err := o.newLookup().targetsOfARN(ctx, dnsName)
+		if refusal, ok := errors.AsType[smithy.APIError](err); ok && refusal.ErrorCode() == "ValidationError" { // as for another account's
+			return nil, cloud.ErrNotFound
+		}
+		return found, err
+	}
 
 	name, isELB := balancerNameOf(dnsName)
 	if !isELB {

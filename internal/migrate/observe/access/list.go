@@ -66,7 +66,7 @@ func (j Job) reads() []Use {
 			allow("list", admission, "mutatingwebhookconfigurations validatingwebhookconfigurations"),
 			allow("list", core, "namespaces"),
 		}},
-		{Purpose: "tell the target groups of the AWS Load Balancer Controller from those with targets that were registered by hand", Rules: []Rule{
+		{Purpose: "find the target groups of the AWS Load Balancer Controller, to keep their traffic and to tell them from manual ones", Rules: []Rule{
 			allow("list", "elbv2.k8s.aws", "targetgroupbindings"),
 		}},
 		j.addonReads(),

@@ -35,7 +35,7 @@ type Config struct {
 // Cloud reads the targets of load balancers.
 type Cloud interface {
 	TargetsOfGroup(ctx context.Context, group string) ([]cloud.TargetGroup, error)
-	TargetsBehind(ctx context.Context, dnsName string) ([]cloud.TargetGroup, error)
+	TargetsBehind(ctx context.Context, dnsNameOrARN string) ([]cloud.TargetGroup, error)
 }
 
 // Guard decides when workers and pods may leave their load balancers. It counts what it has allowed as gone, so that two targets do not
@@ -320,7 +320,7 @@ func (g *Guard) sourcesOf(r *request, services []service) []source {
 	}
 	for _, s := range services {
 		if s.address != "" && r.inService != nil && r.inService(&s) {
-			all = append(all, source{service: &s, name: "Service " + s.namespace + "/" + s.name})
+			all = append(all, source{service: &s, name: s.String()})
 		}
 	}
 

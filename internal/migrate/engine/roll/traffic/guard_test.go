@@ -1,7 +1,10 @@
 package traffic_test
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -29,6 +32,9 @@ type site struct {
 	targets  []cloud.Target
 	// listErr and readErr are the answers of the API server and of the cloud, if they are set.
 	listErr, readErr error
+	// bindings is the JSON of the TargetGroupBindings. If it or bindingErr is set, the cluster has their controller.
+	bindings   string
+	bindingErr error
 }
 
 func newSite() *site {
@@ -57,9 +63,25 @@ func readyPod(name, node, ip string) *corev1.Pod {
 	}
 }
 
-func (s *site) Get(_ context.Context, _ string, _ url.Values, _ int64, answer any) error {
-	*answer.(*corev1.ServiceList) = corev1.ServiceList{Items: []corev1.Service{s.service}}
+func (s *site) Get(_ context.Context, path string, _ url.Values, _ int64, answer any) error {
+	if strings.HasSuffix(path, "/targetgroupbindings") {
+		return cmp.Or(s.bindingErr, json.Unmarshal([]byte(s.bindings), answer))
+	}
+
+	services := []corev1.Service{s.service}
+	if s.bindings != "" || s.bindingErr != nil {
+		services = append(services, corev1.Service{Spec: corev1.ServiceSpec{Selector: map[string]string{"app.kubernetes.io/name": "aws-load-balancer-controller"}}})
+	}
+
+	*answer.(*corev1.ServiceList) = corev1.ServiceList{Items: services}
 	return s.listErr
+}
+
+// putBehindIngress binds a Service to a target group, with the fields of the CustomResourceDefinition in kOps's add-on.
+func (s *site) putBehindIngress(service, targetType string) {
+	s.service.Spec.Type, s.service.Status = corev1.ServiceTypeNodePort, corev1.ServiceStatus{}
+	s.bindings = fmt.Sprintf(`{"items": [{"metadata": {"namespace": "shop", "name": "k8s-shop-web-0a1b"}, "spec": {"serviceRef": {"name": %q, "port": 80},
+		"targetType": %q, "targetGroupARN": "arn:aws:elasticloadbalancing:us-east-1:123456789012:targetgroup/k8s-shop-web-0a1b/73e2"}}]}`, service, targetType)
 }
 
 func (s *site) TargetsOfGroup(context.Context, string) ([]cloud.TargetGroup, error) {
@@ -165,6 +187,32 @@ func TestAPodStaysUntilItsSuccessorIsUsed(t *testing.T) {
 			local(s)
 			s.pods[1].Status.Conditions, s.targets[1].Health = nil, cloud.TargetUnhealthy
 		}, 0},
+	})
+}
+
+func TestTheLoadBalancerOfAnIngressKeepsAHealthyTarget(t *testing.T) {
+	leave := func(ctx context.Context, s *site) error { return s.guard().AwaitLeaveServices(ctx, "old", nil) }
+	toNodes := func(s *site) { s.putBehindIngress("web", "instance") }
+	checkWaits(t, leave, []waitCase{
+		{"the new node is never used", toNodes, timeout},
+		{"the bindings cannot be listed now", func(s *site) { toNodes(s); s.bindingErr = &kube.StatusError{Code: http.StatusBadGateway} }, timeout},
+
+		{"the new node is used", func(s *site) { toNodes(s); s.targets[1].Health = cloud.TargetHealthy }, 0},
+		{"the bound Service is gone", func(s *site) { s.putBehindIngress("other", "instance") }, 0},
+		{"the bindings may not be listed", func(s *site) { toNodes(s); s.bindingErr = &kube.StatusError{Code: http.StatusForbidden} }, 0},
+		{"there is no such resource", func(s *site) { toNodes(s); s.bindingErr = &kube.StatusError{Code: http.StatusNotFound} }, 0},
+	})
+
+	evict := func(ctx context.Context, s *site) error { return s.guard().AwaitEviction(ctx, s.pods[0]) }
+	toPods := func(s *site) {
+		s.putBehindIngress("web", "ip")
+		s.pods = append(s.pods, readyPod("web-2", "new", "10.0.0.2"))
+		s.targets[0].ID, s.targets[1].ID = "10.0.0.1", "10.0.0.2"
+	}
+	checkWaits(t, evict, []waitCase{
+		{"the new pod is never used", toPods, timeout},
+		{"the target group is in another account", func(s *site) { toPods(s); s.readErr = cloud.ErrNotFound }, traffic.Registration},
+		{"the new pod is used", func(s *site) { toPods(s); s.targets[1].Health = cloud.TargetHealthy }, 0},
 	})
 }
 

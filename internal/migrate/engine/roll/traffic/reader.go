@@ -67,7 +67,9 @@ func (r *reader) listServices(ctx context.Context) ([]service, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 
-	services, err := listServices(ctx, r.API)
+	services, err := listServices(ctx, r.API, func() {
+		r.reportOnce("Muster is not allowed to list TargetGroupBindings, so it does not wait for the load balancers of Ingresses and Gateways")
+	})
 	refusal, _ := errors.AsType[*kube.StatusError](err)
 	switch {
 	case refusal != nil && refusal.Denied():

@@ -2,10 +2,14 @@ package traffic
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/muster-dev/muster/internal/kube"
 )
 
 // API reads objects of the Kubernetes API.
@@ -17,8 +21,10 @@ type API interface {
 type service struct {
 	namespace, name string
 	selector        map[string]string
-	// address is the DNS name or IP address of its load balancer; empty if it has only node ports.
-	address   string
+	// address is the DNS name or IP address of its load balancer, or the ARN of a binding's target group; empty if it has only node ports.
+	address string
+	// binding is the name of that TargetGroupBinding, or empty. Each is a service of its own.
+	binding   string
 	nodePorts []int
 	// local is true if a node passes traffic only to its own pods.
 	local bool
@@ -30,8 +36,11 @@ type service struct {
 const maxPage = 64 << 20
 
 // listServices returns the Services that have a load balancer, and those whose node ports work only on the nodes of their pods.
-func listServices(ctx context.Context, api API) ([]service, error) {
+// denied is told if the load balancers of Ingresses and Gateways cannot be found.
+func listServices(ctx context.Context, api API, denied func()) ([]service, error) {
 	var all []service
+	unbalanced := map[types.NamespacedName]service{}
+	hasController := false
 
 	query := url.Values{"limit": {"500"}}
 	for {
@@ -45,13 +54,68 @@ func listServices(ctx context.Context, api API) ([]service, error) {
 			if s.address != "" || s.local {
 				all = append(all, s)
 			}
+			if s.address == "" {
+				unbalanced[types.NamespacedName{Namespace: s.namespace, Name: s.name}] = s
+			}
+
+			// The Service of its webhook (v1.36.2:upup/models/cloudup/resources/addons/aws-load-balancer-controller.addons.k8s.io).
+			hasController = hasController || s.selector["app.kubernetes.io/name"] == "aws-load-balancer-controller"
 		}
 
 		if page.Continue == "" {
-			return all, nil
+			break
 		}
 		query.Set("continue", page.Continue)
 	}
+	if !hasController {
+		return all, nil
+	}
+
+	bound, err := listBoundServices(ctx, api, unbalanced)
+	refusal, _ := errors.AsType[*kube.StatusError](err)
+	switch {
+	case refusal != nil && refusal.Denied():
+		denied()
+	case refusal != nil && refusal.NotFound(): // the controller has been removed
+	case err != nil:
+		return nil, fmt.Errorf("list TargetGroupBindings: %w", err)
+	}
+
+	return append(all, bound...), nil
+}
+
+// listBoundServices returns those of some Services that the AWS Load Balancer Controller keeps in a target group. It creates a
+// TargetGroupBinding for each backend of an Ingress or a Gateway.
+func listBoundServices(ctx context.Context, api API, among map[types.NamespacedName]service) (bound []service, _ error) {
+	var bindings struct {
+		Items []struct {
+			Metadata struct{ Namespace, Name string }
+			Spec     struct {
+				ServiceRef                 struct{ Name string }
+				TargetGroupARN, TargetType string
+			}
+		}
+	}
+	if err := api.Get(ctx, "apis/elbv2.k8s.aws/v1beta1/targetgroupbindings", nil, maxPage, &bindings); err != nil {
+		return nil, err
+	}
+
+	for _, b := range bindings.Items {
+		s, exists := among[types.NamespacedName{Namespace: b.Metadata.Namespace, Name: b.Spec.ServiceRef.Name}]
+		if exists && b.Spec.TargetGroupARN != "" {
+			s.address, s.binding, s.toPods = b.Spec.TargetGroupARN, b.Metadata.Name, b.Spec.TargetType == "ip"
+			bound = append(bound, s)
+		}
+	}
+
+	return bound, nil
+}
+
+func (s service) String() string {
+	if s.binding != "" {
+		return "TargetGroupBinding " + s.namespace + "/" + s.binding
+	}
+	return "Service " + s.namespace + "/" + s.name
 }
 
 func summarizeService(s corev1.Service) service {
