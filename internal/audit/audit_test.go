@@ -209,6 +209,7 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU765": {withProblem(PodIsAwaited), gossiping},
 		"MU766": {withProblem(MoveIsSlow), gossiping},
 		"MU767": {withProblem(MoveIsStuck), gossiping},
+		"MU768": {withProblem(DownWithNode), gossiping},
 		"MU770": {withRun(RunInspection{InstanceSettings: []cloud.InstanceSetting{{Kind: cloud.SettingElasticIP, Group: workers, Instance: "i-1", Text: "Elastic IP 192.0.2.1"}}}), gossiping},
 		"MU330": {both(gossiping, withFields(t, tolerantCoreDNS)), gossiping},
 		"MU605": {func(in *Input) { in.Spec.DNSControllerGossip = &cluster.GossipConfig{} }, none},

@@ -375,6 +375,9 @@ var rules = []Rule{
 	{MoveIsStuck, Medium, nil, Unresolved, aboutOneWorkload | actBeforeStart, "a drain cannot move a pod",
 		"the run stops at that pod's node, however long it may wait", "https://kubernetes.io/docs/tasks/administer-cluster/safely-drain-node/",
 		"repair the pod that is not ready, or the controller of the finalizer"},
+	{DownWithNode, High, nil, Unresolved, aboutOneWorkload | actBeforeStart, "an application is down while its only node is replaced",
+		"without a surge, a node is terminated before its replacement starts", kopsDocs + "operations/rolling-update/#maxsurge",
+		"add a worker that can take over, or on AWS set rollingUpdate.maxSurge to 1"},
 
 	{instanceSettingMayBeLost, Medium, nil, Unresolved, actBeforeStart | aboutPods, "new nodes may lack what was attached to an instance",
 		"a new instance gets what its launch template and its Auto Scaling group have, and nothing of the instance that it replaces", kopsDocs + "instance_groups/",

@@ -14,6 +14,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
@@ -90,6 +91,46 @@ func wantProblem(t *testing.T, in audit.Input, want string) {
 	found := slices.DeleteFunc(audit.Run(in, nil).Findings, func(f audit.Finding) bool { return !f.IsAboutOneWorkload() })
 	if got := audit.Summaries(found, ""); len(found) > 1 || !strings.Contains(got, want) || (got == "") != (want == "") {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestWhatIsDownWithoutASurgeIsNamedBeforeTheStart(t *testing.T) {
+	const down = "MU768 shop/deployment/app: it is down until i-nodes is replaced"
+	for name, tt := range map[string]struct {
+		kind, fields               string
+		surges, balanced, hasOther bool
+		want                       string
+	}{
+		"the only worker":               {kind: "Deployment", want: down},
+		"a DaemonSet":                   {kind: "DaemonSet", want: "MU768 shop/daemonset/app"},
+		"the other worker is too small": {kind: "Deployment", fields: "{spec: {containers: [{name: a, resources: {requests: {example.com/gpu: 1}}}]}}", hasOther: true, want: down},
+		"a load balancer":               {balanced: true, want: "MU768 instance group nodes: its load balancers have no target"},
+
+		"the default on AWS":            {kind: "Deployment", surges: true, balanced: true},
+		"another worker has room":       {kind: "Deployment", hasOther: true, balanced: true},
+		"a Job that can be tried again": {kind: "Job"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var edit []string
+			if !tt.surges {
+				edit = []string{"role: Node,", "role: Node, rollingUpdate: {maxSurge: 0, maxUnavailable: 1},"}
+			}
+			l := newLiveCluster(t, edit...)
+			l.nodes[0].Spec.Taints = []corev1.Taint{{Key: "node-role.kubernetes.io/control-plane", Effect: corev1.TaintEffectNoSchedule}}
+
+			workers := &l.seen.Groups[1]
+			workers.HasBalancers = tt.balanced
+			if tt.hasOther {
+				instance, node := workers.Instances[0], kubetest.ReadyNode("i-other", "a")
+				instance.ID, instance.Name, node.Status.Allocatable = "i-other", "i-other", corev1.ResourceList{corev1.ResourcePods: resource.MustParse("110")}
+				workers.Instances, workers.Desired, l.nodes = append(workers.Instances, instance), 2, append(l.nodes, node)
+			}
+			if tt.kind != "" {
+				l.addPod(t, tt.kind, cmp.Or(tt.fields, "{}"))
+			}
+
+			wantProblem(t, l.inspected(t, l), tt.want)
+		})
 	}
 }
 

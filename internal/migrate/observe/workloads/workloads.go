@@ -45,11 +45,13 @@ func Inspect(ctx context.Context, c *observe.Cluster, api API, o Options) error 
 		c.AddSkippedCheck(audit.GapNextPods, skipped)
 	}
 	x.budgets.judgeSurges(ctx, api, x.room, fullQuota)
+	x.recordWorkloadsWithOneNode(c)
 
 	run := &c.Inspection.Run
 	run.Health, run.PodRanges, run.Budgets, run.Workloads = &x.status, x.nodes.podRanges(), x.budgets.blockingBudgets(), x.applications.found()
 	run.BarePods, run.NodeSettings, run.NodeVolumes, run.ZonalVolumes = x.bare, x.settings.settings(), x.volumes.found, x.volumes.zonal
 	run.ControlPlaneAddons = x.addons.names()
+	run.Workloads = append(run.Workloads, balancersWithOneNode(c)...)
 
 	dropManagedSettings(ctx, c, api)
 
