@@ -80,6 +80,18 @@ func (in Input) describeUpgrade(r *Report, problems []kops.SpecProblem, release 
 	r.addNotChecked("whether your own add-ons, hooks and workloads work with what kOps %s upgrades", release)
 }
 
+// UpgradeRisks returns what the migration's kOps may break or change without blocking, where a field of the spec is affected and the
+// operator can do something about it.
+func (in Input) UpgradeRisks() (risks []string) {
+	current, _ := in.release()
+	for _, p := range in.specProblems(in.migrationRelease()) {
+		if p.Since > current && !p.Impact.Blocks() && len(p.Fields) > 0 && p.Fix != "" {
+			risks = append(risks, p.String()+"; "+p.Fix)
+		}
+	}
+	return risks
+}
+
 // checkSpecReadiness adds to out how its kOps release treats the spec, apart from DNS, and the nodes' IAM roles.
 func (in Input) checkSpecReadiness(out *Readiness) {
 	var r Report

@@ -97,6 +97,27 @@ func TestOnlyChangesThatAreStillAheadAreExpected(t *testing.T) {
 	}
 }
 
+func TestTheOperatorIsToldOfEachSettingThatTheUpgradeEndangers(t *testing.T) {
+	for _, tt := range []struct{ version, fields, want string }{
+		{"1.34.3", "awsLoadBalancerController: {enabled: true}", ""},
+		{"1.35.2", "topology: {dns: {type: None}}", "max_user_watches"},
+		{"1.35.2", "topology: {dns: {type: None}}, sysctlParameters: [fs.inotify.max_user_watches = 9000]", ""},
+		{"1.36.2", "topology: {dns: {type: None}}", ""},
+		{"1.34.3", "hooks: [{manifest: ExecStart=/usr/sbin/conntrack -F}]", "spec.packages"},
+		{"1.35.2", "hooks: [{manifest: ExecStart=/usr/sbin/conntrack -F}]", ""},
+		{"1.35.2", "assets: {containerRegistry: r.example.com}", "get assets"},
+	} {
+		in := healthy()
+		both(gossiping, withFields(t, tt.fields))(&in)
+		in.Version = tt.version
+
+		got := strings.Join(in.UpgradeRisks(), "\n")
+		if (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
+			t.Errorf("%+v: got %q", tt, got)
+		}
+	}
+}
+
 func TestPermissionsThat137RemovesAreExpectedAndDoNotBlock(t *testing.T) {
 	const serviceAccounts = "iam: {useServiceAccountExternalPermissions: true}"
 	for fields, want := range map[string][]string{

@@ -77,6 +77,10 @@ type Cluster struct {
 	// Terraform is true when the spec has spec.target.terraform.
 	Terraform bool
 
+	// HasSysctls means that the cluster has spec.sysctlParameters. SetsInotifyWatches means that those or an instance group's have
+	// fs.inotify.max_user_watches.
+	HasSysctls, SetsInotifyWatches bool
+
 	// StartupScript is spec.cloudConfig.gceUseStartupScript.
 	StartupScript bool
 

@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
@@ -120,6 +121,7 @@ func (r *reader) readManifest(m *manifest) *Cluster {
 	byDefault := rollingUpdate(first.at("spec"), RollingUpdate{})
 	for _, root := range m.groups {
 		c.Groups = append(c.Groups, r.readGroup(root, c.Name, byDefault))
+		c.SetsInotifyWatches = c.SetsInotifyWatches || setsInotifyWatches(root)
 	}
 	if len(r.errs) > 0 {
 		return nil
@@ -176,6 +178,7 @@ func (r *reader) readCluster(root field) *Cluster {
 	c.Place.Unverified, c.Place.Octavia = openStack.at("insecureSkipVerify").boolean(), openStack.at("loadbalancer").present()
 	c.VPCPodNetwork, c.StartupScript = cniWithVPCPodAddresses(networking), spec.at("cloudConfig").at("gceUseStartupScript").boolean()
 	c.Networking = networkingProvider(networking)
+	c.HasSysctls, c.SetsInotifyWatches = len(spec.at("sysctlParameters").list()) > 0, setsInotifyWatches(root)
 	c.Name, c.Line = r.readName(root, "Cluster")
 	if p := eitherSpelling(spec.at("networkCIDR"), networking.at("networkCIDR")).prefix(); p.IsValid() {
 		c.NetworkCIDRs = append(c.NetworkCIDRs, p)
@@ -298,6 +301,10 @@ func readAPI(spec field) API {
 		}
 	}
 	return a
+}
+
+func setsInotifyWatches(root field) bool {
+	return slices.ContainsFunc(root.at("spec").at("sysctlParameters").list(), func(f field) bool { return kops.IsInotifyWatches(f.text()) })
 }
 
 func isIPOrDNSName(s string) bool {

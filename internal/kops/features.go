@@ -31,6 +31,7 @@ var (
 	CertsWithoutBalancerIPs = featureSince(Release136) // on some clouds, the control plane's certificates lack the load balancer's addresses
 	TriesAllConfigServers   = featureSince(Release137) // nodeup tries the next kops-controller if the first fails
 	ExportsCloudCredentials = featureUntil(Release136) // control-plane nodes get the cloud's credentials in their environment
+	SetsInotifyWatches      = featureUntil(Release135) // nodeup sets KeptSysctl
 
 	// Components.
 	RequiresContainerd21  = featureSince(Release137) // whatever the spec pins

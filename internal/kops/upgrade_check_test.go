@@ -84,6 +84,11 @@ var checkCases = []struct{ cluster, group, under136, under137 string }{
 	{"authorization: {}", "", "authorization", "authorization"},
 	{"awsLoadBalancerController: {enabled: true, version: v2.4.0}", "", "pinned-addon load-balancer-controller", "pinned-addon load-balancer-controller"},
 	{"hooks: [{manifest: ExecStart=/opt/kops/bin/channels apply}]", "", "channels-binary", "channels-binary"},
+	{"hooks: [{manifest: ExecStart=/usr/sbin/conntrack -F}]", "", "dropped-program", "dropped-program"},
+	{"", "additionalUserData: [{content: 'tar -I pigz -xf a.tgz'}]", "dropped-program", "dropped-program"},
+	{"packages: [conntrack-tools], hooks: [{manifest: ExecStart=/usr/sbin/conntrack -F}]", "", "", ""},
+	{"hooks: [{manifest: 'ExecStart=iptables -m conntrack --ctstate NEW'}]", "", "", ""},
+	{"hooks: [{manifest: 'ExecStart=modprobe nf_conntrack -v'}]", "", "", ""},
 	{"cloudProvider: hetzner", "", "hetzner-addons hetzner-min-size", "hetzner-addons hetzner-min-size"},
 }
 

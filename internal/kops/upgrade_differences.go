@@ -44,6 +44,12 @@ func differencesIntroducedIn135() []difference {
 			source: "v1.35.1:pkg/model/components/containerd.go:71",
 		},
 		{
+			id: "dropped-program", since: Release135, impact: Changes, find: findScriptsUsingDroppedPrograms,
+			why:    "does not install brctl, conntrack or pigz, one of which this script runs",
+			fix:    "add its package to spec.packages",
+			source: "v1.35.1:nodeup/pkg/model/packages.go",
+		},
+		{
 			id: "packages", since: Release135, impact: Changes, find: everyCluster,
 			why:    "does not install bridge-utils, conntrack, libltdl or pigz on nodes",
 			fix:    "add those that you use to spec.packages",
@@ -169,9 +175,9 @@ func differencesIntroducedIn136() []difference {
 			source: "v1.36.2:upup/models/cloudup/resources/addons",
 		},
 		{
-			id: "inotify", since: Release136, impact: Changes, find: everyCluster,
-			why:    "no longer sets fs.inotify.max_user_watches to 524288",
-			fix:    "add it to spec.sysctlParameters if pods watch many files",
+			id: "inotify", since: Release136, impact: Changes, find: findLostInotifyWatches,
+			why:    "no longer sets " + KeptSysctl + ", and pods that watch many files can fail",
+			fix:    "add it to spec.sysctlParameters, unless the plan does",
 			source: "v1.36.2:nodeup/pkg/model/sysctls.go",
 		},
 		{

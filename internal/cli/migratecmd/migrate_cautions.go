@@ -85,6 +85,9 @@ func (m *migration) cautionsOf(v verdict.Verdict, file plan.File, nodes map[stri
 	for _, text := range v.Input.SkippedChecks() {
 		all = append(all, caution{severity: audit.Medium, text: "Muster could not check " + text})
 	}
+	for _, text := range v.Input.UpgradeRisks() {
+		all = append(all, caution{severity: audit.Medium, text: text})
+	}
 	if text := v.Input.Inspection.Previews.DescribeRestoredLifetimes(); text != "" {
 		all = append(all, caution{severity: audit.Medium, text: text})
 	}

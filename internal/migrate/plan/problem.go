@@ -122,6 +122,10 @@ type Problem struct {
 	// OwnCloudController says that the spec replaces a cloud controller manager of that version that no longer works.
 	OwnCloudController bool `json:"ownCloudController,omitempty"`
 
+	// KeepsSysctl says that the step set-none also adds [kops.KeptSysctl] to the spec, and OtherSysctls that the list has other entries.
+	KeepsSysctl  bool `json:"keepsSysctl,omitempty"`
+	OtherSysctls bool `json:"otherSysctls,omitempty"`
+
 	// PreserveHosts are the instance groups that get a boothook, since cloud-init rewrites their /etc/hosts at boot, or may.
 	PreserveHosts []string `json:"preserveHosts,omitempty"`
 	// HostsUnknown are the instance groups for which it is only assumed that cloud-init does not.

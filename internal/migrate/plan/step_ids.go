@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
@@ -204,6 +205,8 @@ func (p Problem) Summary(id StepID) string {
 		return "update to kOps " + p.Release().String() + ", " + t.summary
 	case id.CreatesLoadBalancer() && p.ReplacesClassic():
 		return "create an NLB beside " + classicLoadBalancer
+	case id == StepSetNone && p.KeepsSysctl:
+		return t.summary + "; keep " + kops.InotifyWatches
 	}
 	return t.summary
 }

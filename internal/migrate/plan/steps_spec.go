@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -20,8 +21,8 @@ func (p *Problem) setDNSTypeNoneStep() Step {
 		preconditions: []condition{specUnchanged, acceptsNone},
 		phases:        []transition{newPhase("the spec has DNS mode None", func(_ *Problem, s *State) { s.SpecDNSNone = true })},
 
-		how:       []string{p.shell().Kops("edit cluster").Add("--set spec.topology.dns.type=None").String()},
-		terraform: func(w Workspace) shell.Script { return p.setDNSTypeScript(w, "None") },
+		how:       p.editDNSType(p.shell(), cluster.DNSNone).Lines(),
+		terraform: func(w Workspace) shell.Script { return p.setDNSTypeScript(w, cluster.DNSNone) },
 	}
 }
 
@@ -35,9 +36,27 @@ func (p *Problem) revertDNSTypeToPrivateStep() Step {
 		preconditions: []condition{specUnchanged},
 		phases:        []transition{newPhase("the spec no longer has DNS mode None", func(_ *Problem, s *State) { s.SpecDNSNone = false })},
 
-		how:       []string{p.shell().Kops("edit cluster").Add("--set spec.topology.dns.type=Private").String()},
-		terraform: func(w Workspace) shell.Script { return p.setDNSTypeScript(w, "Private") },
+		how:       p.editDNSType(p.shell(), cluster.DNSPrivate).Lines(),
+		terraform: func(w Workspace) shell.Script { return p.setDNSTypeScript(w, cluster.DNSPrivate) },
 	}
+}
+
+// editDNSType returns how the operator makes the edit of set-none or unset-none. The flag --set of kops edit appends to a list, and
+// --unset empties it (v1.36.2:util/pkg/reflectutils/access.go).
+func (p *Problem) editDNSType(t shell.Target, value cluster.DNSType) (script shell.Script) {
+	edit := t.Kops("edit cluster").Add("--set spec.topology.dns.type=%s", value)
+	switch {
+	case !p.KeepsSysctl:
+	case value == cluster.DNSNone:
+		edit = edit.Add("--set spec.sysctlParameters=%s", kops.KeptSysctl)
+	case p.OtherSysctls:
+		script.Notes = []string{"Also remove " + kops.KeptSysctl + " from spec.sysctlParameters."}
+	default:
+		edit = edit.Add("--unset spec.sysctlParameters")
+	}
+
+	script.Commands = []shell.Line{edit}
+	return script
 }
 
 func (p *Problem) addMusterAgentToSpecStep() Step {

@@ -14,14 +14,12 @@ import (
 // The commands of a plan via Terraform. No resource is named here: muster terraform targets derives them from the files that
 // kOps generates.
 
-func (p *Problem) setDNSTypeScript(w Workspace, value string) shell.Script {
-	return shell.Script{
-		Notes: []string{
-			"If the spec is kept in git or in terraform-provider-kops, change it there too, or the next kops replace undoes this.",
-			"For the exact change: " + specChangesCommand(w).String(),
-		},
-		Commands: []shell.Line{w.Kops("edit cluster").Add("--set spec.topology.dns.type=%s", value)},
-	}
+func (p *Problem) setDNSTypeScript(w Workspace, value cluster.DNSType) shell.Script {
+	script := p.editDNSType(w.Target, value)
+	script.Notes = append(script.Notes,
+		"If the spec is kept in git or in terraform-provider-kops, change it there too, or the next kops replace undoes this.",
+		"For the exact change: "+specChangesCommand(w).String())
+	return script
 }
 
 func specChangesCommand(w Workspace) shell.Line { return w.Muster("reconcile spec-changes") }

@@ -8,25 +8,25 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/kopshook"
+	"github.com/muster-dev/muster/internal/migrate/plan/specchange"
 )
 
-// setDNSType returns the step that sets spec.topology.dns.type in the cluster's spec, with compare-and-swap.
+// setDNSType returns the step that sets spec.topology.dns.type in the cluster's spec, and with it the kept sysctl, in one compare-and-swap.
 func (e *Executor) setDNSType(none bool) step.ActionsFunc {
-	value, check := "None", "spec.topology.dns.type is None"
+	id, value, check := plan.StepSetNone, "None", "spec.topology.dns.type is None"
 	if !none {
-		value, check = "Private", "spec.topology.dns.type is not None"
+		id, value, check = plan.StepUnsetNone, "Private", "spec.topology.dns.type is not None"
 	}
 	return func(_ context.Context, w step.Snapshot, _ plan.Planned) ([]reconcile.Action, error) {
 		if w.Spec.UsesNoneDNS() == none && !w.IncludeDone {
 			return nil, nil
 		}
-		path, err := spec.ParsePath("spec.topology.dns.type")
+		changes, err := specchange.OfStep(e.env.Problem, id, specchange.Current{Spec: w.Spec})
 		if err != nil {
 			return nil, err
 		}
@@ -36,7 +36,7 @@ func (e *Executor) setDNSType(none bool) step.ActionsFunc {
 			Do: func(ctx context.Context, logf func(string)) error {
 				key := store.Paths(e.env.Problem.Cluster).Config()
 				_, err := store.Update(ctx, e.env.Store, key, func(old []byte) ([]byte, error) {
-					edited, err := spec.Edit(old, spec.Set(path, value))
+					edited, err := changes.Objects[0].ApplyTo(old)
 					if err != nil {
 						return nil, err
 					}

@@ -56,6 +56,9 @@ func newBuilder(c *cluster.Cluster, r kops.Release, o *cloud.Observation, a plan
 	if p.Options().LeavesGossip(p.From) {
 		p.Caveats = c.BalancerCaveats(p.From, p.CreateBalancer)
 	}
+	setsNone := p.To == cluster.None && !c.UsesNoneDNS() && p.Via != plan.Lab
+	p.KeepsSysctl = setsNone && r.Has(kops.SetsInotifyWatches) && !c.SetsInotifyWatches
+	p.OtherSysctls = p.KeepsSysctl && c.HasSysctls
 	p.Blocked = p.blockers(c, r)
 	p.UpdateHazards = updateHazards(c, p.From)
 	return p

@@ -22,6 +22,7 @@ var providerPaths = map[string][]string{
 
 	additionalSANs:        {"api", "additional_sans"},
 	externalLoadBalancers: {"external_load_balancers"},
+	sysctlParameters:      {"sysctl_parameters"},
 }
 
 // updaterNotice is there because kops_cluster_updater applies the spec with the kOps that the provider embeds, and replaces the control

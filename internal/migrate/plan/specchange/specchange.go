@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/kopshook"
 )
@@ -116,8 +117,10 @@ func (c *collector) collectChangesOfEdit(edit plan.SpecEdit) error {
 	switch edit {
 	case plan.SpecEdit{Part: plan.SpecDNSMode}:
 		c.recordClusterSpecFieldChange(dnsType, string(cluster.DNSNone))
+		c.object("").Append = append(c.object("").Append, c.keptSysctls()...)
 	case plan.SpecEdit{Part: plan.SpecDNSMode, Reverts: true}:
 		c.recordClusterSpecFieldChange(dnsType, string(cluster.DNSPrivate))
+		c.object("").Delete = append(c.object("").Delete, c.keptSysctls()...)
 	case plan.SpecEdit{Part: plan.SpecLoadBalancer}:
 		c.addBalancer()
 	case plan.SpecEdit{Part: plan.SpecLoadBalancer, Reverts: true}:
@@ -139,6 +142,16 @@ func (c *collector) collectChangesOfEdit(edit plan.SpecEdit) error {
 		c.removeAgent()
 	}
 	return nil
+}
+
+const sysctlParameters = "sysctlParameters"
+
+// keptSysctls returns the settings that the previous kOps has made by itself, and that the spec has to have from now on.
+func (c *collector) keptSysctls() []Item {
+	if !c.problem.KeepsSysctl {
+		return nil
+	}
+	return []Item{{sysctlParameters, kops.KeptSysctl}}
 }
 
 // object finds or adds the change to an instance group, or to the cluster for "". It is valid until the next call.
