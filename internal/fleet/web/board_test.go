@@ -236,8 +236,8 @@ func TestAnswers(t *testing.T) {
 			method, url, version string
 			want                 int
 		}{
-			{"GET", "http://[::1]:8000/", "", http.StatusOK},
-			{"GET", "http://127.0.0.1:7949/", version, http.StatusNotModified},
+			{"GET", "http://[::1]:8000" + s.board.Path(), "", http.StatusOK},
+			{"GET", "http://127.0.0.1:7949" + s.board.Path(), version, http.StatusNotModified},
 			{"GET", "http://localhost/", "", http.StatusNotFound},
 			{"GET", "http://localhost" + New(Config{}).Path(), "", http.StatusNotFound},
 			{"POST", "http://localhost" + s.board.Path(), "", http.StatusMethodNotAllowed},
