@@ -189,7 +189,7 @@ func (w *workdir) keepsLines(file, today string) {
 	w.Helper()
 	rest := strings.Split(today, "\n")
 	for line := range strings.SplitSeq(w.read(file), "\n") {
-		if line == "" || strings.HasPrefix(line, "#") {
+		if line == "" || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "@@") { // a hunk's header counts the added lines too
 			continue
 		}
 		at := slices.Index(rest, line)
