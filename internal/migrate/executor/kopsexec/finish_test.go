@@ -71,7 +71,7 @@ func TestAMigrationIsNotDoneWhileKopsWouldReplaceANode(t *testing.T) {
 		node := s.kube.Node(s.kube.Nodes()[0])
 		node.Annotations = map[string]string{"kops.k8s.io/needs-update": ""}
 		s.kube.PutNode(*node)
-		if r, _ := s.runPass(f, reconcile.Config{}, nil); r.Ended != runstate.EndedWaiting || !strings.Contains(r.Why, "kops rolling-update cluster --name lyra.k8s.local --yes: it lists "+node.Name) {
+		if r, _ := s.runPass(f, reconcile.Config{}, nil); r.Ended != runstate.EndedWaiting || !strings.Contains(r.Why, "it lists "+node.Name+"; run: kops rolling-update cluster --name lyra.k8s.local --yes") {
 			t.Errorf("got %+v", r)
 		}
 		node.Annotations = nil
