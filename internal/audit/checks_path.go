@@ -20,15 +20,18 @@ func checkOldVersions(in Input, r *Report) {
 	if !in.usesGossip() {
 		return
 	}
+	r.UpgradePath = upgrade.FindPathFromGossip(in.pathStart())
+	migratesDirectly := r.UpgradePath != nil && r.UpgradePath.Migration != nil && r.UpgradePath.AfterMigration == nil
+
 	next := kops.FirstReleaseWithoutGossip
 	switch minor, ok := in.Spec.KubernetesMinor(); {
 	case !ok:
 		r.addNotChecked("whether Kubernetes is new enough: spec.kubernetesVersion %q is not a version number", humanize.Short(in.Spec.KubernetesVersion))
-	case minor < kops.OldestKubernetes(next):
+	case minor < kops.OldestKubernetes(next) && !migratesDirectly:
 		r.addExpectation(kubernetesTopic, "kOps %s needs Kubernetes 1.%d. The migration does not upgrade Kubernetes, so that takes one more replacement of every node", next, kops.OldestKubernetes(next))
 	}
 	goal := upgrade.MigrationMinimum()
-	if r.UpgradePath = upgrade.FindPathFromGossip(in.pathStart()); r.UpgradePath == nil {
+	if r.UpgradePath == nil {
 		return
 	}
 	if minor, _ := in.appliedSpec().KubernetesMinor(); minor < goal.Kubernetes {

@@ -62,7 +62,7 @@ func (s Spec) EditScript(t shell.Target, r Release, edits ...Edit) (script shell
 
 func (s Spec) editObject(t shell.Target, r Release, group string, edits []Edit) shell.Script {
 	var unset, set []string
-	hasMap, onlyScalars := false, true
+	hasMap, hasComma, onlyScalars := false, false, true
 	for _, e := range edits {
 		// kOps adds to a list or a map, so the old one is removed first. It applies --unset before --set.
 		isScalar := e.value != nil && e.value.Kind == yaml.ScalarNode
@@ -74,9 +74,12 @@ func (s Spec) editObject(t shell.Target, r Release, group string, edits []Edit) 
 		}
 		hasMap = hasMap || e.value != nil && e.value.Kind == yaml.MappingNode
 		onlyScalars = onlyScalars && isScalar
+		for _, item := range NewField(e.value).Items() {
+			hasComma = hasComma || strings.Contains(item.Text(), ",") // at which kOps would split the item
+		}
 	}
 
-	hasFlags := r.Has(editFlags) && (!hasMap || r.Has(editSetsMaps))
+	hasFlags := r.Has(editFlags) && !hasComma && (!hasMap || r.Has(editSetsMaps))
 	onlyVersion := len(edits) == 1 && edits[0].Path == KubernetesVersionPath
 	switch {
 	case hasFlags:
@@ -153,5 +156,10 @@ func (e Edit) editorNote() string {
 		return "In the editor, remove " + e.Path
 	}
 
-	return fmt.Sprintf("In the editor, set %s to %s", e.Path, strings.Join(e.values(), ", "))
+	values := e.values()
+	if items := NewField(e.value).Items(); len(items) > 0 {
+		values = lists.Map(items, Field.Text)
+	}
+
+	return fmt.Sprintf("In the editor, set %s to %s", e.Path, strings.Join(values, " and "))
 }

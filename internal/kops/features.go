@@ -40,6 +40,7 @@ var (
 	ObjectStoreRepository = featureSince(Release137) // assets.fileRepository may be an object store
 	KarpenterObjects      = featureSince(Release136) // kOps generates Karpenter's EC2NodeClasses and NodePools
 	ReconcileCommand      = featureSince(31)         // kops reconcile exists
+	HoldsBackKubelets     = featureSince(31)         // an update gives workers the version that the control plane runs (v1.31.0:cmd/kops/update_cluster.go:353)
 	PeerCompatibleFlags   = featureSince(28)         // muster-peer knows protokube's flags
 	ControlPlaneTag       = featureSince(26)         // resources are tagged k8s.io/role/control-plane, and not only k8s.io/role/master
 	EditSetFlag           = featureSince(27)         // kops edit has --set, without a feature flag (v1.26.6:cmd/kops/edit_cluster.go)

@@ -58,8 +58,9 @@ func RecommendedPatch(minor int) int { return kubernetesPatches[minor] }
 func Runs(r Release, minor int) bool { return OldestKubernetes(r) <= minor && minor <= int(r) }
 
 // testedUpgrades has the stages of an upgrade path that a test runs on an emulated AWS, with the patch of kOps that it can build.
+// No patch of 1.29 can be built, so 1.28 stands in for it there, which does not count.
 var testedUpgrades = map[Versions]string{
-	{26, 26}: "1.26.4", {27, 27}: "1.27.1", {28, 28}: "1.28.6", {29, 29}: "1.29.2", {32, 30}: "1.32.1", {35, 31}: "1.35.1",
+	{26, 26}: "1.26.4", {27, 27}: "1.27.1", {28, 28}: "1.28.6", {32, 30}: "1.32.1", {35, 31}: "1.35.1",
 }
 
 // TestedUpgrade returns the version of kOps with which a test runs the stage to some versions; empty if none does.

@@ -114,7 +114,8 @@ const (
 	validationGo = ":pkg/apis/kops/validation/validation.go:"
 	notesOf      = "v1.36.2:docs/releases/"
 	removedAPIs  = "https://kubernetes.io/docs/reference/using-api/deprecation-guide/"
-	replaceCNI   = " Replace FIELD with another CNI, such as Calico or Cilium; that interrupts the pod network."
+	replaceCNI   = " Replace FIELD with another CNI, such as Calico or Cilium; that interrupts the pod network. kOps leaves the old CNI's DaemonSet behind, so delete it " +
+		"once the update has ended. Try this on a test cluster."
 )
 
 // requiredChanges are the settings that kOps refuses, or with which a component does not start.
@@ -173,7 +174,7 @@ func requiredChanges() []Change {
 		{kubernetes: 25, fix: removeFound, when: admissionPlugins("PodSecurityPolicy"), source: "v1.25.4" + validationGo + "605",
 			text: "Move to Pod Security Admission, and then remove FIELD: Kubernetes 1.25 removes the plugin, and no longer enforces your policies."},
 		{kubernetes: 25, fix: removeFound, when: whenFieldSet("kubeControllerManager.experimentalClusterSigningDuration"), source: "v1.29.2" + validationGo + "842",
-			text: "Remove FIELD: Kubernetes 1.25 removes the flag. From kOps 1.29 on, you can set clusterSigningDuration instead."},
+			text: "Remove FIELD: Kubernetes 1.25 removes the flag. From kOps 1.28 on, you can set ClusterSigningDuration instead."},
 		{kubernetes: 26, fix: moveAdmissionControl, when: whenFieldSet("kubeAPIServer.admissionControl"), source: "v1.26.6" + validationGo + "601", text: "Replace FIELD with enableAdmissionPlugins."},
 		{kubernetes: 23, fix: removeFound, when: whenFieldTrue("kubeScheduler.usePolicyConfigMap"), source: "v1.29.2" + validationGo + "855",
 			text: "Remove FIELD: Kubernetes 1.23 removes scheduler policies. A KubeSchedulerConfiguration can take their place."},
@@ -248,6 +249,12 @@ func ignoredFields() []Change {
 
 // changedBehavior is what kOps accepts, and what can still break workloads or clients.
 func changedBehavior() []Change {
+	const (
+		eipSource    = "https://github.com/hashicorp/terraform-provider-aws/issues/26715"
+		keepProvider = "If your configuration does not limit the version of Terraform's AWS provider, limit it to below 6.0 before terraform init -upgrade. " +
+			"Up to kOps 1.28, the aws_eip of a NAT gateway has an argument that 6.0 refuses."
+	)
+
 	changes := []Change{
 		{kubernetes: 12, when: etcdFields(isAbsent, "provider"), source: "v1.36.2:docs/etcd3-migration.md:31",
 			text: "Back up etcd and plan API downtime: this stage moves to etcd-manager, etcd 3 and TLS. See https://kops.sigs.k8s.io/etcd3-migration/."},
@@ -295,8 +302,10 @@ func changedBehavior() []Change {
 		{kops: 24, when: withoutNFSPackage, source: notesOf + "1.24-NOTES.md:36",
 			text: "If pods mount NFS volumes, add nfs-common or nfs-utils to spec.packages of their instance groups: kOps no longer installs it."},
 		{kops: 24, when: allOf(onClouds(aws), viaTerraform), source: notesOf + "1.24-NOTES.md:30",
-			text:        "Terraform deletes each aws_s3_bucket_object and creates an aws_s3_object with the same key, in any order. The second apply restores those that were deleted last.",
+			text:        "Terraform replaces each aws_s3_bucket_object with an aws_s3_object of the same key. The second apply restores any object that the first one deleted last.",
 			afterUpdate: ApplyAgain},
+		{kops: 22, when: allOf(onClouds(aws), viaTerraform, withPrivateSubnets), source: eipSource, text: keepProvider},
+		{kops: 24, when: allOf(onClouds(aws), viaTerraform, withPrivateSubnets), source: eipSource, text: keepProvider},
 		{kops: 24, when: whenFieldTrue("clusterAutoscaler.enabled"), source: notesOf + "1.24-NOTES.md:82",
 			text: "Keep a node that is no Spot Instance: the cluster autoscaler no longer runs on those."},
 		{kops: 25, when: onClouds(openStack), source: notesOf + "1.25-NOTES.md:17", text: "If you take volume snapshots, set spec.snapshotController.enabled to true: Cinder's snapshotter now needs it."},

@@ -303,8 +303,11 @@ func isBucketWithDots(f Field) bool {
 
 func internalBalancerWithoutPrivateSubnet(c Cluster) []place {
 	const dotted = "api.loadBalancer.type"
-	hasPrivate := slices.ContainsFunc(c.field("subnets").Items(), func(s Field) bool { return s.At("type").Text() == "Private" })
-	return fieldIf(c.field(dotted).Text() == "Internal" && !hasPrivate, dotted)
+	return fieldIf(c.field(dotted).Text() == "Internal" && len(withPrivateSubnets(c)) == 0, dotted)
+}
+
+func withPrivateSubnets(c Cluster) []place {
+	return fieldIf(slices.ContainsFunc(c.field("subnets").Items(), func(s Field) bool { return s.At("type").Text() == "Private" }), "subnets")
 }
 
 func misplacedAuditWebhook(c Cluster) []place {
@@ -316,7 +319,9 @@ func misplacedAuditWebhook(c Cluster) []place {
 // inQueueMode limits a condition to a node termination handler that reads an SQS queue, which is the default.
 func inQueueMode(find condition) condition {
 	return func(c Cluster) []place {
-		if handler := c.field("nodeTerminationHandler"); handler.At("enabled").IsFalse() || handler.At("enableSQSTerminationDraining").IsFalse() {
+		handler := c.field("nodeTerminationHandler")
+		keepsOldMode := len(terminationHandlerModeUnset(c)) > 0 // another change sees to that
+		if keepsOldMode || handler.At("enabled").IsFalse() || handler.At("enableSQSTerminationDraining").IsFalse() {
 			return nil
 		}
 		return find(c)

@@ -27,7 +27,8 @@ func pins() []Change {
 
 	return []Change{
 		{when: anyOf(fieldsWhere(Field.IsSet, pinnedVersions...), fieldsWhere(isPublicImage, pinnedImages...)), fix: removeFound, source: addons,
-			text: "Remove FIELD, so that kOps chooses the version: each release writes its manifests for its own versions, and for the stage's Kubernetes."},
+			text: "Remove FIELD, so that kOps chooses the version: each release writes its manifests for its own versions, and for the stage's Kubernetes. " +
+				"If you have pinned a version that is newer than this stage's, remove the pin only in the stage that catches up with it."},
 		{when: fieldsWhere(isOwnImage, pinnedImages...), source: addons,
 			text: "In this and every later stage, set FIELD to your copy of the version that the stage's kOps installs by default, or remove the field: " +
 				"each release writes its manifests for its own versions."},

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -203,11 +204,7 @@ func (s Start) nextVersions(from, goal kops.Versions) kops.Versions {
 
 // upgrade returns the stage to some versions, and moves the traveler past it. The stage also prepares for the release upTo.
 func (t *traveler) upgrade(to kops.Versions, upTo kops.Release) Stage {
-	stage := Stage{
-		KopsVersion: t.kopsPatch(to.Kops), KubernetesVersion: t.kubernetesVersion,
-		// A kubelet of 1.31 crashes if its API server is older (v1.36.2:docs/tutorial/upgrading-kubernetes.md:7).
-		ControlPlaneFirst: to.Kubernetes >= 31,
-	}
+	stage := Stage{KopsVersion: t.kopsPatch(to.Kops), KubernetesVersion: t.kubernetesVersion}
 	if to.Kubernetes != t.at.Kubernetes {
 		stage.KubernetesVersion = fmt.Sprintf("1.%d.%d", to.Kubernetes, kops.RecommendedPatch(to.Kubernetes))
 		stage.TestedWith = kops.TestedUpgrade(string(t.Cluster.Cloud), to)
@@ -215,6 +212,11 @@ func (t *traveler) upgrade(to kops.Versions, upTo kops.Release) Stage {
 	t.Spec = t.Spec.With(kops.SetField("", kops.KubernetesVersionPath, fmt.Sprintf("1.%d.0", to.Kubernetes)))
 
 	first, additions := t.prepare(to, upTo)
+
+	// A kubelet of 1.31 crashes if its API server is older (v1.36.2:docs/tutorial/upgrading-kubernetes.md:7). For the same reason, a
+	// plain update keeps the workers on the control plane's version, whichever that is, and they would have to be replaced twice.
+	// A new address of the API, which comes only before 1.31, has to be in the certificate before any node is replaced.
+	stage.ControlPlaneFirst = to.Kops.Has(kops.HoldsBackKubelets) && !slices.Contains(additions, kops.UpdateAgain)
 	stage.First, stage.script = first, t.stageScript(t.shellOf(to.Kops), stage, to, additions)
 	stage.Commands, stage.Notes = commandsOf(t.stageScript(t.Shell.WithKops(""), stage, to, additions)), stage.script.Notes
 

@@ -53,7 +53,9 @@ func (t *traveler) replaceScript(r kops.Release, nodes kops.Nodes) shell.Script 
 	target := t.shellOf(r)
 	script := shell.Script{Commands: []shell.Line{t.allowDowngrade(t.withOverrides(target).KopsUpdate().Add("--yes"))}}
 	if t.Spec.UsesTerraform() {
-		script = t.protectHealthCheck().Then(shell.Script{Commands: []shell.Line{t.generateTerraform(target), shell.Command("terraform apply")}})
+		commands := t.Spec.UpdateCommands(target, r)
+		commands[0] = t.allowDowngrade(commands[0])
+		script = t.protectHealthCheck().Then(shell.Script{Commands: commands})
 	}
 
 	roll := target.Kops("rolling-update cluster")
@@ -83,8 +85,15 @@ func (t *traveler) allowDowngrade(update shell.Line) shell.Line {
 	return update
 }
 
-func (t *traveler) generateTerraform(target shell.Target) shell.Line {
-	return t.allowDowngrade(target.KopsUpdate().Add("--target terraform --out ."))
+// generateTerraform returns the command with which a release writes the files for the whole stage. The order of the applies, and not
+// kOps, keeps the workers behind the control plane.
+func (t *traveler) generateTerraform(target shell.Target, r kops.Release) shell.Line {
+	generate := target.KopsUpdate().Add("--target terraform --out .")
+	if r.Has(kops.HoldsBackKubelets) {
+		generate = generate.Add("--ignore-kubelet-version-skew")
+	}
+
+	return t.allowDowngrade(generate)
 }
 
 // withOverrides returns the target with the lifecycle overrides that an update by kOps needs.
@@ -98,7 +107,7 @@ func (t *traveler) withOverrides(target shell.Target) shell.Target {
 
 // terraformScript returns the commands with which Terraform applies a stage. kops reconcile refuses Terraform.
 func (t *traveler) terraformScript(target shell.Target, r kops.Release, controlPlaneFirst bool, additions []kops.AfterUpdate) shell.Script {
-	generate, apply := t.generateTerraform(target), shell.Command("terraform apply")
+	generate, apply := t.generateTerraform(target, r), shell.Command("terraform apply")
 	roll := target.Kops("rolling-update cluster")
 
 	commands := []shell.Line{generate}

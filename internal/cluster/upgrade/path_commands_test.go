@@ -62,6 +62,7 @@ func TestAChangeHasTheCommandOfTheReleaseThatMakesIt(t *testing.T) {
 		{"1.26.6", "kubelet: {featureGates: {CSIMigration: 'true', Other: 'true'}}", "set spec.kubelet.featureGates to Other=true\nkops-1.26.6 edit cluster\n"},
 		{"1.29.2", "kubelet: {featureGates: {APISelfSubjectReview: 'true', Other: 'true'}}", "--unset spec.kubelet.featureGates --set spec.kubelet.featureGates=Other=true"},
 		{"1.27.3", "nonMasqueradeCIDR: 10.64.0.0/10", "kops-1.27.3 edit cluster --set spec.networking.serviceClusterIPRange=10.64.0.0/13"},
+		{"1.27.3", "sysctlParameters: ['# ports', 'a=1,2', b=3]", "set spec.sysctlParameters to a=1,2 and b=3\nkops-1.27.3 edit cluster\n"},
 		{"1.27.3", "nonMasqueradeCIDR: 10.0.0.0/8", "serviceClusterIPRange=10.0.0.0/12"},
 		{"1.28.7", "api: {loadBalancer: {class: Network}}", "kops-1.29.2 rolling-update cluster --yes &&\n  kops-1.29.2 update cluster --prune --yes"},
 		{"1.29.2", "containerd: {version: 1.7.2, runc: {version: 1.1.7}}", "kops-1.36.2 edit cluster --unset=spec.containerd.version --unset=spec.containerd.runc"},
@@ -173,6 +174,7 @@ func TestTerraformAppliesEveryChange(t *testing.T) {
 		}
 	}
 	wantInOrder(t, text, "kops-1.29.2 update", "terraform init -upgrade", "terraform apply", "kops-1.29.2 update", "terraform apply", "export kubeconfig",
+		"kops-1.32.4 update cluster --target terraform --out . --ignore-kubelet-version-skew",
 		"-target=aws_autoscaling_group.master-a-masters-a-k8s-local -target=aws_s3_object.nodeupconfig-master-a &&", "control-plane,apiserver", "terraform apply &&",
 		"muster migrate a.k8s.local --via terraform", "kops-1.37.0 update")
 

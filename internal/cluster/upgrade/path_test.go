@@ -127,7 +127,7 @@ func (b boundsTable) checkStages(t *testing.T, kops, kubernetes int, stages []St
 			t.Errorf("%s: that kOps does not run the Kubernetes 1.%d of the nodes that it replaces", s, kubernetes)
 		case toKops < kops || toKubernetes < kubernetes || toKubernetes > kubernetes+1:
 			t.Errorf("%s follows kOps 1.%d with Kubernetes 1.%d", s, kops, kubernetes)
-		case reconciles != (toKubernetes >= 31) || reconciles && !b[toKops].hasReconcile:
+		case reconciles != b[toKops].hasReconcile || !reconciles && toKubernetes >= 31:
 			t.Errorf("%s: commands %q", s, s.Commands)
 		case strings.HasSuffix(s.KubernetesVersion, ".0"):
 			t.Errorf("%s: no patch of Kubernetes is known", s)
@@ -185,8 +185,8 @@ func TestAChangeIsListedOnceAndOnlyWhereItApplies(t *testing.T) {
 		{"kubelet: {featureGates: {ExpandPersistentVolumes: 'true'}}", "kubelet: {featureGates: {InPlacePodVerticalScaling: 'true'}}", "feature gate", "1.27.3"},
 		{"kubeProxy: {featureGates: {EndpointSliceProxying: 'false'}}", "", "EndpointSliceProxying in spec.kubeProxy.featureGates", "1.22.6"},
 		{"kubeControllerManager: {podEvictionTimeout: 1m}", "", "podEvictionTimeout", "1.27.3"},
-		{"nodeTerminationHandler: {enabled: true, enableScheduledEventDraining: false}",
-			"nodeTerminationHandler: {enableSQSTerminationDraining: false, enableScheduledEventDraining: false}", "enableScheduledEventDraining", "1.26.6"},
+		{"nodeTerminationHandler: {enabled: true, enableSQSTerminationDraining: true, enableScheduledEventDraining: false}",
+			"nodeTerminationHandler: {enabled: true, enableScheduledEventDraining: false}", "enableScheduledEventDraining", "1.26.6"},
 		{"nodeTerminationHandler: {enableRebalanceMonitoring: true}", "nodeTerminationHandler: {enableRebalanceMonitoring: true, enableRebalanceDraining: true}", "only monitor", "1.26.6"},
 		{"", "nodeTerminationHandler: {enabled: false}", "SQS and EventBridge", "1.28.7"},
 		{"externalDns: {watchNamespace: shop}", "externalDns: {watchNamespace: kube-system}", "watchNamespace", "1.22.6"},
