@@ -45,25 +45,17 @@ func (c *Cluster) controlPlaneKubelets(ctx context.Context, api API) (map[string
 		if len(c.Spec.GroupsOf(role)) == 0 {
 			continue
 		}
-		var list struct{ Items []versionedNode }
+		var list struct{ Items []node }
 		if err := api.Get(ctx, "/api/v1/nodes", url.Values{"labelSelector": {"node-role.kubernetes.io/" + label}}, maxPageBytes, &list); err != nil {
 			return nil, err
 		}
 		for _, g := range c.Cloud.Groups {
 			for _, i := range g.Living() {
-				if at := slices.IndexFunc(list.Items, func(n versionedNode) bool { return n.runsOn(i) }); at >= 0 && g.Role == role {
+				if at := slices.IndexFunc(list.Items, func(n node) bool { return n.runsOn(i) }); at >= 0 && g.Role == role {
 					versions[i.ID] = list.Items[at].Status.NodeInfo.KubeletVersion
 				}
 			}
 		}
 	}
 	return versions, nil
-}
-
-// versionedNode is a Node with its kubelet's version.
-type versionedNode struct {
-	node
-	Status struct {
-		NodeInfo struct{ KubeletVersion string }
-	}
 }

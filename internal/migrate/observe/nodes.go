@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube/pages"
 )
 
 const (
@@ -67,7 +68,9 @@ func (c *Cluster) InspectNodes(ctx context.Context, api API) {
 type node struct {
 	Metadata struct{ Name string }
 	Spec     struct{ ProviderID string }
-	Status   struct{ NodeInfo struct{ OSImage string } }
+	Status   struct {
+		NodeInfo struct{ OSImage, KubeletVersion string }
+	}
 }
 
 // runsOn reports whether the node's provider ID or name is an instance's ID or name.
@@ -81,19 +84,12 @@ func (n node) runsOn(i cloud.Instance) bool {
 func listNodes(ctx context.Context, api API) (all []node, err error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeRequestTimeout)
 	defer cancel()
-	for query := (url.Values{"limit": {"500"}}); ; {
-		var page struct {
-			Metadata struct{ Continue string }
-			Items    []node
-		}
-		if err := api.Get(ctx, "/api/v1/nodes", query, maxPageBytes, &page); err != nil {
-			return nil, err
-		}
-		if all = append(all, page.Items...); page.Metadata.Continue == "" {
-			return all, nil
-		}
-		query.Set("continue", page.Metadata.Continue)
+
+	err = pages.Each(ctx, api, "/api/v1/nodes", url.Values{"limit": {"500"}}, func(n node) { all = append(all, n) })
+	if err != nil {
+		return nil, err
 	}
+	return all, nil
 }
 
 // nodesOf returns the nodes of an instance group, those on the current launch template version first.

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/dependents"
 	"github.com/muster-dev/muster/internal/migrate/observe/preflight"
@@ -168,7 +169,7 @@ func inspectWithAPI(ctx context.Context, seen *observe.Cluster, config kube.Conf
 const workloadsTimeout = time.Minute
 
 // readWorkloads reads the pods that depend on gossip and, in DNS mode None, what is left of gossip. A failure is a gap.
-func readWorkloads(ctx context.Context, api dependents.API, spec *cluster.Cluster) *audit.Workloads {
+func readWorkloads(ctx context.Context, api pages.Getter, spec *cluster.Cluster) *audit.Workloads {
 	ctx, cancel := context.WithTimeout(ctx, workloadsTimeout)
 	defer cancel()
 	found, err := dependents.Read(ctx, api, spec.Name)

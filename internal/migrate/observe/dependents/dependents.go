@@ -24,51 +24,35 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
 const (
 	pageSize        = "500"
-	maxPage         = 64 << 20 // bytes of a page of pods
+	maxPage         = 64 << 20 // bytes of a list
 	maxConfig       = 4 << 20  // bytes of a ConfigMap
 	maxConfigs      = 500      // ConfigMaps that are read
 	concurrentReads = 8        // ConfigMaps read at a time
 )
 
-// API gets JSON from the API server: path is relative to its URL, limit the most bytes
-// that are read. kube.Client implements it.
-type API interface {
-	Get(ctx context.Context, path string, query url.Values, limit int64, answer any) error
-}
-
 // Read returns the workloads of the named cluster. It fails if pods cannot be listed; a
 // ConfigMap that cannot be read is a gap.
-func Read(ctx context.Context, api API, cluster string) (*audit.Workloads, error) {
+func Read(ctx context.Context, api pages.Getter, cluster string) (*audit.Workloads, error) {
 	var pods []corev1.Pod
 	query := url.Values{"limit": {pageSize}, "fieldSelector": {"status.phase=Running"}}
-	for {
-		var page struct {
-			Metadata struct {
-				Continue string `json:"continue"`
-			} `json:"metadata"`
-			Items []corev1.Pod `json:"items"`
+	err := pages.Each(ctx, api, "api/v1/pods", query, func(p corev1.Pod) {
+		_, depends := describePod(&p, nil, cluster)
+		mayDepend := depends || p.Spec.HostNetwork // through a ConfigMap
+		if mayDepend && !health.IsTrial(&p) {
+			p.ManagedFields = nil // which are most of a pod's memory
+			pods = append(pods, p)
 		}
-		if err := api.Get(ctx, "api/v1/pods", query, maxPage, &page); err != nil {
-			return nil, fmt.Errorf("list pods: %w", err)
-		}
-		for _, p := range page.Items {
-			_, depends := describePod(&p, nil, cluster)
-			mayDepend := depends || p.Spec.HostNetwork // through a ConfigMap
-			if mayDepend && !health.IsTrial(&p) {
-				p.ManagedFields = nil // which are most of a pod's memory
-				pods = append(pods, p)
-			}
-		}
-		if page.Metadata.Continue == "" {
-			break
-		}
-		query.Set("continue", page.Metadata.Continue)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list pods: %w", err)
 	}
+
 	configs, gaps := readConfigs(ctx, api, pods)
 	found := &audit.Workloads{Pods: groupPods(pods, configs, cluster), Gaps: gaps}
 	addServices(ctx, api, cluster, found)
@@ -82,7 +66,7 @@ func Read(ctx context.Context, api API, cluster string) (*audit.Workloads, error
 type configRef struct{ namespace, name string }
 
 // readConfigs reads the ConfigMaps of pods in the host network.
-func readConfigs(ctx context.Context, api API, pods []corev1.Pod) (texts map[configRef]string, gaps []cloud.Gap) {
+func readConfigs(ctx context.Context, api pages.Getter, pods []corev1.Pod) (texts map[configRef]string, gaps []cloud.Gap) {
 	var refs []configRef
 	for _, p := range pods {
 		if p.Spec.HostNetwork {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -25,13 +26,13 @@ const (
 
 // Leftovers returns what kOps creates in the API only for gossip. It goes by kOps's labels and field manager, never by name
 // alone. With an error it returns what it has found nevertheless.
-func Leftovers(ctx context.Context, api API) ([]audit.Leftover, error) {
+func Leftovers(ctx context.Context, api pages.Getter) ([]audit.Leftover, error) {
 	services, errServices := findLeftoverGossipServices(ctx, api)
 	hosts, errHosts := findLeftoverCoreDNSHosts(ctx, api)
 	return append(services, hosts...), errors.Join(errServices, errHosts)
 }
 
-func findLeftoverGossipServices(ctx context.Context, api API) (found []audit.Leftover, err error) {
+func findLeftoverGossipServices(ctx context.Context, api pages.Getter) (found []audit.Leftover, err error) {
 	var list struct {
 		Items []struct {
 			Metadata struct {
@@ -48,7 +49,7 @@ func findLeftoverGossipServices(ctx context.Context, api API) (found []audit.Lef
 	return found, nil
 }
 
-func findLeftoverCoreDNSHosts(ctx context.Context, api API) ([]audit.Leftover, error) {
+func findLeftoverCoreDNSHosts(ctx context.Context, api pages.Getter) ([]audit.Leftover, error) {
 	type managedFields struct {
 		Manager string `json:"manager"`
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kube/pages"
 )
 
 // publishedNames returns the names that dns-controller publishes for an object, sorted, without those of the cluster named of, which a
@@ -27,32 +28,21 @@ func publishedNames(annotations map[string]string, of string) (names []string) {
 }
 
 // addServices adds the Services with DNS annotations, and counts those with a load balancer. A failure to list them is a gap.
-func addServices(ctx context.Context, api API, of string, to *audit.Workloads) {
-	query := url.Values{"limit": {pageSize}}
-	for {
-		var page corev1.ServiceList
-		if err := api.Get(ctx, "api/v1/services", query, maxPage, &page); err != nil {
-			to.Gaps = append(to.Gaps, cloud.Gap{What: audit.GapServices, Why: err.Error()})
+func addServices(ctx context.Context, api pages.Getter, of string, to *audit.Workloads) {
+	err := pages.Each(ctx, api, "api/v1/services", url.Values{"limit": {pageSize}}, func(s corev1.Service) {
+		if names := publishedNames(s.Annotations, of); len(names) > 0 {
+			to.Pods = append(to.Pods, audit.Workload{Namespace: s.Namespace, Owner: "Service " + s.Name, Published: names})
+		}
+
+		if len(s.Status.LoadBalancer.Ingress) == 0 {
 			return
 		}
-
-		for _, s := range page.Items {
-			if names := publishedNames(s.Annotations, of); len(names) > 0 {
-				to.Pods = append(to.Pods, audit.Workload{Namespace: s.Namespace, Owner: "Service " + s.Name, Published: names})
-			}
-
-			if len(s.Status.LoadBalancer.Ingress) == 0 {
-				continue
-			}
-			to.BalancedServices++
-			if s.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal {
-				to.LocalServices++
-			}
+		to.BalancedServices++
+		if s.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal {
+			to.LocalServices++
 		}
-
-		if page.Continue == "" {
-			return
-		}
-		query.Set("continue", page.Continue)
+	})
+	if err != nil {
+		to.Gaps = append(to.Gaps, cloud.Gap{What: audit.GapServices, Why: err.Error()})
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/access"
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
@@ -255,20 +256,8 @@ type nodeSummary struct {
 
 // eachObject visits the objects of a collection, a page at a time.
 func eachObject[T any](ctx context.Context, api Getter, collection string, visit func(T)) error {
-	for query := (url.Values{"limit": {"500"}}); ; {
-		var page struct {
-			Metadata struct{ Continue string }
-			Items    []T
-		}
-		if err := api.Get(ctx, collection, query, maxPageBytes, &page); err != nil {
-			return fmt.Errorf("list %s: %w", path.Base(collection), err)
-		}
-		for _, item := range page.Items {
-			visit(item)
-		}
-		if page.Metadata.Continue == "" {
-			return nil
-		}
-		query.Set("continue", page.Metadata.Continue)
+	if err := pages.Each(ctx, api, collection, url.Values{"limit": {"500"}}, visit); err != nil {
+		return fmt.Errorf("list %s: %w", path.Base(collection), err)
 	}
+	return nil
 }
