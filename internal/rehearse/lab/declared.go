@@ -119,13 +119,6 @@ func (l *Lab) Declare(ctx context.Context, d Declared) error {
 	return l.restartPublishers(ctx)
 }
 
-// updateDeclared applies change, under the lock, to the lab's simulated spec and cloud state.
-func (l *Lab) updateDeclared(change func(*Declared)) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	change(&l.declared)
-}
-
 // canWorkersListInstances reports whether the role lets a gossiping worker boot, by itself or by a temporary policy.
 func (l *Lab) canWorkersListInstances() bool {
 	d := l.Declared()
