@@ -65,6 +65,9 @@ func New(cfg Config) (*Copy, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := cfg.Original.CheckFolder(); err != nil {
+		return nil, err
+	}
 	release, updated, err := cfg.Original.Release()
 	if err != nil {
 		return nil, err

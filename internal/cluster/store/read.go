@@ -27,7 +27,7 @@ type Cluster struct {
 	Spec Object
 	// Groups are the instance groups, by name.
 	Groups []Object
-	// KopsVersion is the version that last updated the cluster, or empty if none has.
+	// KopsVersion is the version that last updated the cluster, or empty if none has. It is also empty if [Cluster.CheckFolder] fails.
 	KopsVersion string
 
 	where string // base of messages
@@ -87,6 +87,9 @@ func Read(ctx context.Context, s Store, name string) (*Cluster, error) {
 	c := &Cluster{Name: name, Spec: spec, where: s.URL()}
 	if c.Groups, err = Groups(ctx, s, name); err != nil {
 		return nil, err
+	}
+	if c.CheckFolder() != nil { // the folder may have an old copy of the version
+		return c, nil
 	}
 	version, err := s.Get(ctx, paths.KopsVersion())
 	if err != nil && !errors.Is(err, ErrNotFound) {

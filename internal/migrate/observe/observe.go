@@ -68,11 +68,14 @@ type Cluster struct {
 	provider cloud.Provider // nil unless it has answered
 }
 
-// ReadStore reads the state store. It fails if the spec cannot be read or the store cannot be listed; any other unreadable
-// object is a gap.
+// ReadStore reads the state store. It fails if the spec cannot be read, if kOps keeps the cluster's files elsewhere, or if
+// the store cannot be listed; any other unreadable object is a gap.
 func ReadStore(ctx context.Context, st store.Store, name string) (*Cluster, error) {
 	stored, err := store.Read(ctx, st, name)
 	if err != nil {
+		return nil, err
+	}
+	if err := stored.CheckFolder(); err != nil {
 		return nil, err
 	}
 	c := &Cluster{Version: stored.KopsVersion, Manifest: stored.Manifest(), Configs: map[string]describe.NodeConfig{}, rawConfigs: map[string][]byte{}, store: st}
