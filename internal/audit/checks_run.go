@@ -60,7 +60,7 @@ func checkRunPreconditions(in Input, r *Report) {
 		checkEtcdControl, checkEtcdVolumes, checkEtcdBackups, checkDisruptionBudgets, checkNodeVolumes, checkFreeSubnetAddresses, checkSuspendedProcesses,
 		checkGroupSettings, checkProbePods, checkClusterValidation, checkCordonedGroups, reportManuallyReplacedGroups, reportSkippedRunChecks,
 		checkWebhooks, checkTerminationProtection, checkBarePods, checkNodeSettings, checkZonalVolumes, checkApplications, checkPodRanges,
-		checkInstanceSettings,
+		checkInstanceSettings, checkRoutes,
 	} {
 		check(in, r)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
@@ -382,4 +383,7 @@ var rules = []Rule{
 	{instanceSettingMayBeLost, Medium, nil, Unresolved, actBeforeStart | aboutPods, "new nodes may lack what was attached to an instance",
 		"a new instance gets what its launch template and its Auto Scaling group have, and nothing of the instance that it replaces", kopsDocs + "instance_groups/",
 		"put it into the spec of the instance group"},
+	{noRoutes, High, migrationStages, Unresolved, 0, "new nodes get no route for their pods",
+		"with kubenet, some versions of AWS's cloud controller write no route once two exist, and a node without one has no pod network", kops.RouteBugURL,
+		"set spec.cloudControllerManager.image to a version with the fix, and update the cluster with its current kOps"},
 }

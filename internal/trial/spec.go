@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // reasonAgainst returns why one value of a field that is otherwise copied is left out, or "". It gets the items of a list one by one.
@@ -85,6 +87,7 @@ func (c *copier) copyClusterSpec(cfg Config) object {
 	spec["configBase"] = strings.TrimSuffix(cfg.State, "/") + "/" + c.name
 	c.separateIssuer(objectAt(spec, "serviceAccountIssuerDiscovery"))
 	c.useOfficialKubernetes(spec)
+	c.fixRoutes(spec, cfg)
 
 	if c.original.UsesNoneDNS() { // which no update has applied
 		ensureObject(spec, "topology")["dns"] = object{"type": cluster.DNSPrivate}
@@ -143,6 +146,23 @@ func (c *copier) useOfficialKubernetes(spec object) {
 	version := match[1] + "." + cmp.Or(match[2], "0")
 	spec["kubernetesVersion"] = version
 	c.notef("The original's spec.kubernetesVersion is a URL. The copy runs the official release %s instead.", version)
+}
+
+// fixRoutes gives the copy a cloud controller manager that writes kubenet's routes, without which it would never validate.
+func (c *copier) fixRoutes(spec object, cfg Config) {
+	version := cfg.Original.KopsVersion
+	originalImage, _ := objectAt(c.spec, "cloudControllerManager")["image"].(string)
+	copiedImage, _ := objectAt(spec, "cloudControllerManager")["image"].(string)
+
+	if c.original.GetsNoRoutes(copiedImage, version) {
+		ensureObject(spec, "cloudControllerManager")["image"] = kops.FixedCloudController
+	}
+
+	if c.original.GetsNoRoutes(originalImage, version) {
+		original := shell.Target{Name: c.original.Name, State: cfg.State, KopsBinary: shell.KopsOfVersion(version)}
+		c.notef("With kubenet, the original's cloud controller writes no route for a new node (MU775). The copy has an image with the fix. "+
+			"The original needs it before its migration: %s", original.Kops("edit cluster").Add("%s", cluster.FixRoutesEdit()))
+	}
 }
 
 func (c *copier) separateCilium(cilium object) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -265,6 +266,27 @@ func TestNoNameIsAPrefixOfAnother(t *testing.T) {
 			if i != j && strings.HasPrefix(strings.ReplaceAll(a, ".", "-"), strings.ReplaceAll(b, ".", "-")) {
 				t.Errorf("deleting %s would delete the SQS queue of %s", b, a)
 			}
+		}
+	}
+}
+
+func TestACopyWithKubenetGetsACloudControllerThatWritesRoutes(t *testing.T) {
+	const kubenet, fixed = "networking: {kubenet: {}}\n", "cloudControllerManager: {image: '" + kops.FixedCloudController + "'}"
+
+	for spec, want := range map[string]struct{ image, note bool }{
+		kubenet:                               {true, true},
+		kubenet + fixed:                       {true, false},
+		kubenet + "kubernetesVersion: 1.33.5": {false, false},
+		"networking: {calico: {}}":            {false, false},
+	} {
+		c, err := New(configWith(spec, ""))
+		must(t, err)
+
+		notes := strings.Join(c.Notes, "\n")
+		hasImage := strings.Contains(string(c.Manifest), "image: "+kops.FixedCloudController)
+		hasNote := strings.Contains(notes, "--set spec.cloudControllerManager.image="+kops.FixedCloudController)
+		if hasImage != want.image || hasNote != want.note {
+			t.Errorf("%s: the copy has the fixed image: %t; the notes are:\n%s", spec, hasImage, notes)
 		}
 	}
 }

@@ -81,9 +81,9 @@ func aged(s clusterSpec) clusterSpec {
 	return classic(s)
 }
 
-// withoutRoutes returns a cluster whose spec names the cloud controller manager with that bug.
+// withoutRoutes returns a cluster whose spec names the cloud controller manager with that bug, by a tag that the audit cannot judge.
 func withoutRoutes(s clusterSpec) clusterSpec {
-	s.flags = append(s.flags, "--set=spec.cloudControllerManager.image=registry.k8s.io/provider-aws/cloud-controller-manager:v1.34.1")
+	s.flags = append(s.flags, "--set=spec.cloudControllerManager.image=registry.k8s.io/provider-aws/cloud-controller-manager:build-1.34")
 	return s
 }
 

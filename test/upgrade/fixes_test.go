@@ -53,6 +53,7 @@ var findingCases = []struct {
 	{"MU718", `{cluster: {kubeAPIServer: {encryptionProviderConfig: /srv/kms.yaml}, additionalPolicies: {master: '[{"Effect": "Allow", "Action": "s3:Get*", "Resource": "*"}]'}}}`, kops.Release135, nil},
 	{"MU740", "{cluster: {api: {loadBalancer: null, dns: {}}}}", kops.Release136,
 		lastUpdate("kubernetesVersion: 1.33.5, topology: {dns: {type: None}}, api: {loadBalancer: {type: Public, class: Network}}")},
+	{"MU775", "{cluster: {kubernetesVersion: 1.34.2, networking: {cni: null, kubenet: {}}}}", kops.Release135, nil},
 }
 
 const privateSubnets = "[{name: us-east-1a, zone: us-east-1a, type: Private, cidr: 172.20.0.0/19}, {name: utility, zone: us-east-1a, type: Utility, cidr: 172.20.32.0/22}]"

@@ -32,6 +32,11 @@ func ParseCompleted(data []byte) (*Completed, error) {
 	return &Completed{KubernetesVersion: Version(spec.At("kubernetesVersion").Text()), apiVersion: object.At("apiVersion").Text(), spec: spec}, nil
 }
 
+// CloudControllerImage returns the image of the cloud controller manager, which kOps fills in on AWS.
+func (c *Completed) CloudControllerImage() string {
+	return c.spec.At("cloudControllerManager", "image").Text()
+}
+
 // DNSType returns spec.topology.dns.type.
 func (c *Completed) DNSType() cluster.DNSType {
 	return cluster.DNSType(c.spec.At("topology", "dns", "type").Text())

@@ -321,6 +321,9 @@ func (c *Cluster) Problem(opts plan.Options) (plan.Problem, []plan.Fact, error) 
 	if len(problem.Blocked) == 0 && problem.Endpoints == plan.Balancer && problem.To != cluster.Gossip {
 		problem.Blocked = in.TLSTerminatingListeners()
 	}
+	if problem.To == cluster.Gossip && problem.From != cluster.Gossip && problem.Via != plan.Lab {
+		problem.Blocked = append(problem.Blocked, in.RouteBlockersOfGossip()...)
+	}
 	return problem, plan.Facts(c.Spec.Name, c.Manifest, c.Version, stored, c.Cloud), nil
 }
 

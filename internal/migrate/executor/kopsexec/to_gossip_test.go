@@ -44,6 +44,7 @@ func TestAPlanToGossipIsCarriedOut(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, p := fakeSetup(t, nil, "")
+				s.editObject("config", "  cloudProvider:", "  networking: {cni: {}}\n  cloudProvider:") // with kubenet, MU775 refuses the return
 				before := s.remains(p)
 				s.givenUp(from.ask, from.after)
 				f := s.plan(cluster.Gossip)
