@@ -136,7 +136,10 @@ func (c *cluster) wantReadyFor137() {
 	}
 
 	out, _ := c.command(muster, "audit", "cluster", "--ready-for", "1.37", "--output=json").Output() // it exits with 1 for a blocker
-	var answer struct{ Blockers, Unknown []string }
+	var answer struct {
+		Blockers []string `json:"inTheWay"`
+		Unknown  []string `json:"unknown"`
+	}
 	c.must(json.Unmarshal(out, &answer))
 	onlyKubernetes := len(answer.Blockers) == 1 && strings.Contains(answer.Blockers[0], "1.32") && len(answer.Unknown) == 0
 	if !onlyKubernetes {
