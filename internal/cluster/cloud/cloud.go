@@ -218,6 +218,8 @@ type Instance struct {
 	AddressCount int `json:"-"`
 	// Detached instances belong to the cluster but to no group, as while kOps surges.
 	Detached bool `json:"detached,omitempty"`
+	// Spot is true for a Spot Instance. It is read on AWS only.
+	Spot bool `json:"-"`
 	// Manager names what launched it, if its tags show that this was not a group of the cloud's.
 	Manager string `json:"manager,omitempty"`
 	// Link is the identifier that kOps uses for the instance, where that is not its ID.

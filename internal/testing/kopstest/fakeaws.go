@@ -64,6 +64,8 @@ type FakeGroup struct {
 	First     int      // the oldest version that is left
 	Balancers []string // names of those in front of it
 	Warm      int      // instances that wait in its warm pool
+	// Spot makes its instances Spot Instances.
+	Spot bool `json:",omitempty"`
 	// Lifetime is its maximum instance lifetime.
 	Lifetime time.Duration `json:",omitempty"`
 	// SavedSize is the Size before an UndoSurge that was interrupted; otherwise 0. Only a test sets it.
@@ -289,6 +291,7 @@ func (s *FakeState) observe(g FakeGroup) (cloud.Group, error) {
 			continue
 		}
 		have := cloud.Instance{ID: i.ID, Addr: addr(i.ID), Zone: "us-east-1a", State: "running", Generation: cloud.GenerationNew, Version: strconv.Itoa(i.Version), Detached: i.Detached}
+		have.Spot = g.Spot
 		have.Detached = have.Detached || slices.Contains(g.Replacing, i.ID)
 		if i.Warm {
 			have.State = "warmed:stopped"

@@ -119,19 +119,32 @@ func (o *Operator) configure(ctx context.Context, group string, to settings) err
 	return err
 }
 
-// LaunchFailure returns why a group's latest activity has failed, and when; empty if it has not.
+// recentActivities is how many of a group's activities are read to find its latest launch.
+const recentActivities = 20
+
+// LaunchFailure returns why a group's latest launch has failed, and when; empty if it has not.
 func (o *Operator) LaunchFailure(ctx context.Context, group string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	// The activities are sorted by their start, the newest first (Auto Scaling API Reference, DescribeScalingActivities).
 	out, err := callUnrecorded(ctx, describeActivities, group, o.autoscaling.DescribeScalingActivities,
-		&autoscaling.DescribeScalingActivitiesInput{AutoScalingGroupName: &group, MaxRecords: aws.Int32(1)})
-	if err != nil || len(out.Activities) == 0 {
+		&autoscaling.DescribeScalingActivitiesInput{AutoScalingGroupName: &group, MaxRecords: aws.Int32(recentActivities)})
+	if err != nil {
 		return "", wrap(err, "read the activities of %s", group)
 	}
-	a := out.Activities[0]
-	if a.StatusCode != types.ScalingActivityStatusCodeFailed && a.StatusCode != types.ScalingActivityStatusCodeCancelled {
-		return "", nil
+
+	for _, a := range out.Activities {
+		// A group without Spot capacity also loses instances, and each of those is an activity.
+		verb, _, _ := strings.Cut(aws.ToString(a.Description), " ")
+		if verb == "Terminating" || verb == "Detaching" {
+			continue
+		}
+
+		if a.StatusCode != types.ScalingActivityStatusCodeFailed && a.StatusCode != types.ScalingActivityStatusCodeCancelled {
+			return "", nil
+		}
+		return fmt.Sprintf("%s (%s UTC)", aws.ToString(a.StatusMessage), aws.ToTime(a.StartTime).UTC().Format(time.TimeOnly)), nil
 	}
-	return fmt.Sprintf("%s (%s UTC)", aws.ToString(a.StatusMessage), aws.ToTime(a.StartTime).UTC().Format(time.TimeOnly)), nil
+
+	return "", nil
 }

@@ -261,6 +261,7 @@ func machineFromEC2Instance(i ec2types.Instance) machine {
 			Version:     tags[tagTemplateVersion],
 			Manager:     managerOf(tags),
 			Image:       aws.ToString(i.ImageId),
+			Spot:        i.InstanceLifecycle == ec2types.InstanceLifecycleTypeSpot,
 		},
 		from:  templateRef{id: tags[tagTemplateID]},
 		group: tags[tagGroup],

@@ -94,7 +94,8 @@ func (o *Operator) RemoveSurplus(ctx context.Context, group, old, surplus string
 	})
 }
 
-// TerminateSurplus is [Operator.RemoveSurplus] for a replacement that has never become a node, and terminates it.
+// TerminateSurplus is [Operator.RemoveSurplus] for a replacement that has never become a node, or for an old instance that has ended, and
+// has the group terminate it.
 func (o *Operator) TerminateSurplus(ctx context.Context, group, old, surplus string) error {
 	return o.endEnlargement(ctx, group, old, surplus, func(ctx context.Context) error {
 		_, err := change(ctx, o, terminateMember, surplus, o.autoscaling.TerminateInstanceInAutoScalingGroup,

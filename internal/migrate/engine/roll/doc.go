@@ -34,7 +34,8 @@
 //   - On an unreachable node it waits for evicted pods only until their grace period ends.
 //   - It checks dns-controller only while workers gossip. On a migrated control-plane node dns-controller cannot work.
 //
-// Unlike kOps, a roll waits for as long as the [Rollout] of a critical DaemonSet advances.
+// Unlike kOps, a roll waits for as long as the [Rollout] of a critical DaemonSet advances. And it gives a group the time to
+// replace a worker that ends without the roll, such as a Spot Instance; see interruption.go.
 //
 // # Invariants
 //

@@ -16,6 +16,12 @@ type history struct {
 	vacated map[string]time.Time
 	// launchedOutdated counts, by group, the new instances that were outdated from the start.
 	launchedOutdated map[string]int
+	// shortSince holds, by group, since when it has lacked instances without launching any.
+	shortSince map[string]time.Time
+	// workers are those of the last snapshot, by ID. losses counts the ones that have ended without the roll since it last finished a
+	// replacement.
+	workers map[string]Instance
+	losses  int
 
 	running    int       // actions in progress
 	observed   bool      // there has been a complete snapshot
@@ -62,7 +68,7 @@ type replacement struct {
 func newHistory(now time.Time, unfinished []Replacement) *history {
 	h := &history{
 		instances: map[string]*instanceHistory{}, tainting: map[string]bool{}, tainted: map[string]bool{}, vacated: map[string]time.Time{},
-		launchedOutdated: map[string]int{}, progressed: now,
+		launchedOutdated: map[string]int{}, shortSince: map[string]time.Time{}, progressed: now,
 	}
 	for _, r := range unfinished {
 		h.replacements = append(h.replacements, &replacement{Replacement: r})
@@ -88,7 +94,9 @@ func (h *history) observe(s Snapshot, o Options) {
 			h.progressed = r.Advanced
 		}
 	}
+	h.noteLosses(s)
 	for _, g := range s.Groups {
+		h.noteShortage(g, s.Time)
 		for _, i := range g.Instances {
 			h.recordOf(g, i, s.Time, o).updateHealthTimes(i, s.Time, o)
 		}
@@ -211,7 +219,7 @@ func (h *history) endAction(a action, succeeded bool, now time.Time) {
 
 func (h *history) finishReplacement(done *replacement, now time.Time) {
 	h.replacements = slices.DeleteFunc(h.replacements, func(r *replacement) bool { return r == done })
-	h.progressed = now
+	h.progressed, h.losses = now, 0
 }
 
 func (h *history) hasRunningActions() bool { return h.running > 0 }

@@ -40,6 +40,9 @@ func decideNext(v *view) decision {
 	if overdue := v.overdueFailures(); len(overdue) > 0 {
 		return v.timedOut(append(v.controlPlaneShortfalls(), overdue...))
 	}
+	if short := v.overdueShortages(); len(short) > 0 && !idle {
+		return v.timedOut(short)
+	}
 	if why := v.whyEndless(); why != "" {
 		return decision{stop: errors.New(why)}
 	}

@@ -194,7 +194,7 @@ func (r *Roll) awaitNextObservation(ctx context.Context, v *view) error {
 			if res.verb != terminate { // whose instance may be gone, so that no later decision would complete it
 				err = r.unlessUnanswered(ctx, res.action, err)
 			}
-			if err != nil {
+			if err := r.unlessLost(ctx, res.action, err); err != nil {
 				return err
 			}
 			due = time.Now().Add(min(pause(), time.Until(due)))
@@ -276,13 +276,30 @@ func (r *Roll) performAction(ctx context.Context, a action) error {
 		if a.successor == "" {
 			return r.Cloud.Terminate(ctx, i, log)
 		}
-		log(fmt.Sprintf("attaching %s to %s again, in place of %s", a.successor, a.group, i.ID))
-		return r.Cloud.Attach(ctx, a.group, []string{a.successor}, []string{i.ID}, func(ctx context.Context, _ string) (bool, error) {
-			err := r.Supervisor.CheckLock(ctx)
-			return err == nil, err
-		})
+		return r.swap(ctx, a)
 	}
 	return fmt.Errorf("unknown action %q", a.verb)
+}
+
+// swap attaches a successor, and terminates the instance whose place it takes.
+func (r *Roll) swap(ctx context.Context, a action) error {
+	r.Supervisor.Log(fmt.Sprintf("attaching %s to %s again, in place of %s", a.successor, a.group, a.instance.ID))
+
+	isTerminated := false
+	err := r.Cloud.Attach(ctx, a.group, []string{a.successor}, []string{a.instance.ID}, func(ctx context.Context, _ string) (bool, error) {
+		err := r.Supervisor.CheckLock(ctx)
+		isTerminated = err == nil
+		return isTerminated, err
+	})
+	if err != nil || isTerminated {
+		return err
+	}
+
+	// The successor has filled the place of a worker that the group has lost meanwhile.
+	if err := r.Supervisor.CheckLock(ctx); err != nil {
+		return err
+	}
+	return r.Cloud.Terminate(ctx, a.instance, r.Supervisor.Log)
 }
 
 func (r *Roll) drain(ctx context.Context, i Instance) error {

@@ -77,6 +77,8 @@ type Instance struct {
 	Detached bool
 	// Stopped instances do not run.
 	Stopped bool
+	// Spot instances may be taken back by the cloud at any time.
+	Spot bool
 	// Warm instances wait in the group's warm pool. They are not nodes.
 	Warm bool
 	// Karpenter is true if Karpenter manages the instance. It is then never really detached: a NodeClaim launches its replacement.
@@ -98,6 +100,8 @@ type Node struct {
 	Problem string
 	// Restarting is true if a [Rollout] that advances is restarting one of its pods, and the cluster reports no trouble with that pod.
 	Restarting bool
+	// Interrupted is true while a worker is about to end without the roll, as after a Spot Instance's interruption notice.
+	Interrupted bool
 	// Cordoned is true whoever cordoned it, and Draining if a roll has also begun to drain it.
 	Cordoned, Draining bool
 	// Tainted nodes have kOps's taint for nodes that are scheduled for replacement.
@@ -129,6 +133,8 @@ func (i Instance) failure() (Failure, bool) {
 }
 
 func (i Instance) isHealthy() bool { return !i.Stopped && i.Node != nil && i.Node.Problem == "" }
+
+func (i Instance) isInterrupted() bool { return i.Node != nil && i.Node.Interrupted }
 
 // MissingCount returns how many instances the group has yet to launch.
 func (g Group) MissingCount() int {

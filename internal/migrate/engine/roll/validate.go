@@ -46,6 +46,8 @@ func (v *view) whyUnavailable(i *instanceView) Failure {
 	switch {
 	case i.status == terminated:
 		return Failure{"instance " + i.ID, "has not shut down yet"}
+	case i.status == interrupted:
+		return Failure{nodeSubject + i.Node.Name, "is being drained by something else, as before a Spot interruption"}
 	case fails:
 		return f
 	case i.status == leaving:
@@ -131,7 +133,7 @@ func (v *view) pendingFailures(blockers []Failure) []Failure {
 		}
 		for _, i := range g.instances {
 			booting, lingering := i.status == joining && !i.isHealthy(), i.status == terminated && i.running == ""
-			if g.rolled && (booting || lingering || i.status == disposable) {
+			if g.rolled && (booting || lingering || i.status == disposable || i.status == interrupted) {
 				failures = append(failures, v.whyUnavailable(i))
 			}
 		}

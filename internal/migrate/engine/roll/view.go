@@ -16,6 +16,8 @@ const (
 	available status = iota
 	// joining: it is new and has not been available yet. It counts against the limit, but blocks nothing else.
 	joining
+	// interrupted: it is about to end without the roll. Like a joining one, it counts against the limit, and blocks nothing else.
+	interrupted
 	// failing: it does not pass validation, which blocks the roll.
 	failing
 	// disposable: it is outdated, and is stopped, or was launched during the run and never registered, or is a broken node
@@ -145,6 +147,8 @@ func (v *view) statusOf(g *groupView, i *instanceView) status {
 		return leaving
 	case ours && g.ControlPlane && !i.isHealthy() && v.history.findReplacement(i.ID) != nil:
 		return leaving // an earlier process has deregistered it, which fails validation
+	case i.isInterrupted():
+		return interrupted
 	case i.isAvailable(v.Time, v.Options):
 		return available
 	case ours && i.Stopped:

@@ -3,7 +3,6 @@ package endpointcheck
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -18,7 +17,6 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 )
@@ -142,7 +140,7 @@ func (c Checker) verifyEndpoints(ctx context.Context, w step.Snapshot, s plan.Pl
 
 // Timeout bounds an action that calls [Checker.ProbeFromEachGroup].
 func Timeout(w step.Snapshot) time.Duration {
-	return reconcile.DefaultActionTimeout + time.Duration(len(w.GroupsOf(cluster.RoleNode)))*probeTimeout
+	return reconcile.DefaultActionTimeout + time.Duration(len(w.GroupsOf(cluster.RoleNode)))*(probeTimeout+replacementTimeout)
 }
 
 // ProbeFromEachGroup probes the ports of the addresses from one worker of each group, and stores the result.
@@ -152,15 +150,11 @@ func (c Checker) ProbeFromEachGroup(ctx context.Context, addrs []netip.Addr, por
 		return err
 	}
 	p := probeRecord{Addrs: addrs, At: time.Now().UTC().Truncate(time.Second)}
-	nodes, err := c.env.ListNodes(ctx)
-	if err != nil {
-		return err
-	}
 	for _, g := range w.GroupsOf(cluster.RoleNode) {
 		if len(g.Living()) == 0 {
 			continue // an empty group has no node to lose
 		}
-		node, err := fromFirstWorkerWithRoom(g, nodes, func(n *corev1.Node) error { return c.probeFrom(ctx, n.Name, w.PauseImage(g.Name, n), addrs, ports) })
+		node, err := c.fromWorkerOf(ctx, g, logf, func(n *corev1.Node) error { return c.probeFrom(ctx, n.Name, w.PauseImage(g.Name, n), addrs, ports) })
 		if err != nil {
 			return err
 		}
@@ -168,24 +162,4 @@ func (c Checker) ProbeFromEachGroup(ctx context.Context, addrs []netip.Addr, por
 		p.From = append(p.From, node)
 	}
 	return c.env.WriteJSON(ctx, step.Record{Key: c.recordKey()}, p)
-}
-
-// fromFirstWorkerWithRoom calls probe with a group's workers until one admits the pods, and returns that one's name.
-func fromFirstWorkerWithRoom(g cloud.Group, nodes step.NodeIndex, probe func(*corev1.Node) error) (string, error) {
-	none := fmt.Errorf("no worker of %s is Ready and schedulable, so the probe pods cannot run there", g.Name)
-	for _, i := range g.Living() {
-		n := nodes.ForInstance(i)
-		if n == nil || health.NodeProblem(n) != "" || n.Spec.Unschedulable {
-			continue
-		}
-		err := probe(n)
-		if err == nil {
-			return n.Name, nil
-		}
-		if _, rejected := errors.AsType[rejectedError](err); !rejected {
-			return "", fmt.Errorf("from %s of %s: %w", n.Name, g.Name, err)
-		}
-		none = fmt.Errorf("no worker of %s has room for the probe pods (%s: %w); add one", g.Name, n.Name, err)
-	}
-	return "", none
 }

@@ -2,4 +2,7 @@
 
 package kopsexec_test
 
-const calicoWorkers = 100
+const (
+	calicoWorkers = 100
+	spotSeeds     = 50
+)

@@ -2,5 +2,8 @@
 
 package kopsexec_test
 
-// calicoWorkers makes a rollout last longer than a cluster may fail validation.
-const calicoWorkers = 25
+const (
+	// calicoWorkers makes a rollout last longer than a cluster may fail validation.
+	calicoWorkers = 25
+	spotSeeds     = 4
+)

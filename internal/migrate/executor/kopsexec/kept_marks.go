@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
@@ -157,8 +158,12 @@ func (u unmarker) problem(ctx context.Context, deleted *corev1.Pod) (string, err
 			return fmt.Sprintf("the successor of the pod %s/%s is not ready", deleted.Namespace, deleted.Name), err
 		}
 	}
-	failures, err := u.replacer.Validate(ctx)
-	if len(failures) > 0 {
+
+	s, err := u.replacer.Observe(ctx)
+	if deleted != nil { // a worker that is interrupted meanwhile says nothing about the restart
+		s.Groups = slices.DeleteFunc(s.Groups, func(g roll.Group) bool { return !g.ControlPlane })
+	}
+	if failures := s.Validate(); len(failures) > 0 {
 		return failures[0].String(), err
 	}
 	return "", err

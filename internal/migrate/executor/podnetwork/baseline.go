@@ -6,6 +6,10 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/probepod"
@@ -16,6 +20,9 @@ import (
 
 // baselineTimeout bounds the test of the old workers.
 const baselineTimeout = 3 * time.Minute
+
+// testedWorkers is how many old workers are tested at most.
+const testedWorkers = 2
 
 // baseline returns the action that makes the test with an old worker, before any update. If none passes, no canary would.
 func (c *checker) baseline(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
@@ -52,7 +59,8 @@ func (c *checker) testOldWorkers(ctx context.Context, w step.Snapshot) error {
 		if withRoom := slices.DeleteFunc(slices.Clone(workers), func(h host) bool { return c.full[h.name] }); len(withRoom) > 0 {
 			workers = withRoom
 		}
-		for _, worker := range workers[:min(2, len(workers))] {
+		workers = c.withoutLost(ctx, workers)
+		for _, worker := range workers[:min(testedWorkers, len(workers))] {
 			if pending, err = c.test(ctx, sources, worker); pending == "" || c.unreached[worker.name] == "" {
 				break
 			}
@@ -65,10 +73,27 @@ func (c *checker) testOldWorkers(ctx context.Context, w step.Snapshot) error {
 	return nil
 }
 
+// withoutLost leaves out the workers under test that have stopped working, as after a Spot interruption.
+func (c *checker) withoutLost(ctx context.Context, workers []host) []host {
+	for n := 0; n < min(testedWorkers, len(workers)); {
+		node, err := c.env.Kube.CoreV1().Nodes().Get(ctx, workers[n].name, metav1.GetOptions{})
+		if apierrors.IsNotFound(err) || err == nil && !works(node) {
+			workers = slices.Delete(workers, n, n+1)
+		} else {
+			n++
+		}
+	}
+	return workers
+}
+
+func works(n *corev1.Node) bool {
+	return health.NodeProblem(n) == "" && !health.HasInterruptionNotice(n)
+}
+
 func workingHosts(w step.Snapshot, nodes step.NodeIndex, role cluster.Role) (hosts []host) {
 	for _, g := range w.GroupsOf(role) {
 		for _, i := range g.Living() {
-			if n := nodes.ForInstance(i); n != nil && health.NodeProblem(n) == "" {
+			if n := nodes.ForInstance(i); n != nil && works(n) {
 				hosts = append(hosts, host{n.Name, w.PauseImage(g.Name, n)})
 			}
 		}

@@ -1,6 +1,7 @@
 package replace
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -64,7 +65,7 @@ func (c *rollCluster) addCauses(ctx context.Context, w step.Snapshot, s *roll.Sn
 		}
 		s.Groups[n].LaunchFailure = c.causes.launches[g.Name].get(g.MissingCount() > 0, func() string {
 			why, _ := c.env.Machines.LaunchFailure(ctx, observed.ID)
-			return humanize.Line(why)
+			return cmp.Or(humanize.Line(why), c.causes.launches[g.Name].cause) // the group may just be trying again
 		})
 	}
 

@@ -43,6 +43,8 @@ type rollCluster struct {
 	// rollouts follows the critical DaemonSets, and rollingIn has the namespaces in which one was advancing at the last observation.
 	rollouts  rollout.Tracker
 	rollingIn []string
+	// notices has what was seen of the workers' cordons, by instance ID.
+	notices map[string]notice
 }
 
 // Observe returns a snapshot of the instance groups, their instances and their Nodes for a rolling replacement.

@@ -34,6 +34,8 @@ type inventory struct {
 	// downPods are the DaemonSets' pods that are down, and restarting holds the nodes on which a rollout is the reason.
 	downPods   []downPod
 	restarting map[string]bool
+	// interrupted holds the IDs of the workers that are about to end without Muster.
+	interrupted map[string]bool
 	// readyStaticPods holds the names of the ready pods in kube-system that are named after their node, as static pods are.
 	readyStaticPods map[string]bool
 	// etcdProblems holds, by instance ID, a member of etcd that does not answer.
@@ -63,6 +65,7 @@ func (c *rollCluster) buildRollSnapshot(ctx context.Context, w step.Snapshot) (s
 	}
 	if c.watch != nil {
 		s.Rollouts = c.observeRollouts(ctx, inv)
+		c.findInterrupted(inv)
 	}
 	c.observeTraffic(inv)
 	c.probeEtcdMembers(ctx, inv)
@@ -86,7 +89,7 @@ func (c *rollCluster) buildRollSnapshot(ctx context.Context, w step.Snapshot) (s
 // working instance would look as if it had never joined.
 func (c *rollCluster) matchNodes(w step.Snapshot, index step.NodeIndex) (*inventory, error) {
 	inv := &inventory{
-		Snapshot: w, nodes: map[string]*corev1.Node{}, owned: map[string]bool{},
+		Snapshot: w, nodes: map[string]*corev1.Node{}, owned: map[string]bool{}, interrupted: map[string]bool{},
 		podProblems: map[string]string{}, restarting: map[string]bool{}, readyStaticPods: map[string]bool{}, etcdProblems: map[string]string{},
 	}
 	for _, g := range w.Cloud.Groups {
@@ -210,11 +213,12 @@ func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Poli
 	for _, i := range c.env.RollableInstances(g) {
 		instance := roll.Instance{
 			ID: i.ID, Addr: i.Addr.String(), Launched: i.Launched, Outdated: rolled && c.env.MustReplace(c.step, g, i), Detached: i.Detached, Stopped: !running[i.ID],
-			Balanced: g.HasBalancers && !group.ControlPlane, Karpenter: g.Karpenter, StaysRegistered: !deregisters || group.ControlPlane && inv.DesiredControlPlaneSize() == 1,
+			Spot: i.Spot, Balanced: g.HasBalancers && !group.ControlPlane, Karpenter: g.Karpenter, StaysRegistered: !deregisters || group.ControlPlane && inv.DesiredControlPlaneSize() == 1,
 		}
 		if n := inv.nodes[i.ID]; n != nil {
 			instance.Node = &roll.Node{
-				Name: n.Name, Problem: cmp.Or(health.NodeProblem(n), inv.podProblems[n.Name]), Restarting: inv.restarting[n.Name],
+				Name: n.Name, Problem: cmp.Or(health.NodeProblem(n), inv.podProblems[n.Name]),
+				Restarting: inv.restarting[n.Name], Interrupted: inv.interrupted[i.ID],
 				Cordoned: n.Spec.Unschedulable, Draining: drain.IsDraining(n), Tainted: drain.IsScheduled(n), Closed: drain.IsClosed(n),
 			}
 		}

@@ -74,6 +74,7 @@ func (c *rollCluster) observeTraffic(inv *inventory) {
 
 			if n := inv.nodes[i.ID]; n != nil {
 				w.Node, w.Joined, w.Ready, w.Draining = n.Name, n.CreationTimestamp.Time, health.NodeProblem(n) == "", drain.IsDraining(n)
+				w.Interrupted = inv.interrupted[i.ID]
 				_, w.Excluded = n.Labels[corev1.LabelNodeExcludeBalancers]
 			}
 			seen.Workers = append(seen.Workers, w)

@@ -32,6 +32,8 @@ type Worker struct {
 	Ready, Excluded bool
 	// Draining is true if Muster has cordoned the Node.
 	Draining bool
+	// Interrupted is true if it is about to end without Muster.
+	Interrupted bool
 }
 
 // Pod is what the rules need to know of a pod.

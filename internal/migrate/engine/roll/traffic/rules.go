@@ -64,7 +64,7 @@ func (v *view) mayServe(b balancer, w *Worker, p *Pod) bool {
 // serves reports whether a worker gets traffic, and can be relied on to keep getting it.
 func (v *view) serves(b balancer, w *Worker, p *Pod) bool {
 	switch {
-	case !v.mayServe(b, w, p):
+	case !v.mayServe(b, w, p), w.Interrupted:
 		return false
 	case b.service == nil && w.Detached && w.Outdated: // an earlier process may just have deregistered it
 		return false

@@ -324,6 +324,10 @@ const eventDelay = 10 * time.Second
 
 // whyNotUp returns the hindrance of a pod that exists. The reason begins with subject.
 func (d *decider) whyNotUp(e *entry, p *observedPod, subject string) hindrance {
+	if d.isLost(p.node) {
+		return hindrance{reason: subject + " is on node " + p.node + ", which has been interrupted", pod: p, excused: true}
+	}
+
 	t := p.trouble
 	isSlow := p.runningSince.IsZero() && d.now.Sub(p.firstSeen) >= eventDelay || p.hasRunFor(time.Minute, d.now)
 	if t.kind == noTrouble && !p.ready && p.node != "" && isSlow {

@@ -24,6 +24,9 @@ type observation struct {
 	// booting is true while a node is on its way.
 	booting          bool
 	hasDetachedNodes bool
+	// losses has the workers that end without the roll, by node, and recovering the pools that have yet to replace one.
+	losses     map[string]loss
+	recovering map[string]bool
 
 	pods map[podID]*observedPod
 	// byWorkload has the watched pods, and workloads its keys in the order of the list.
@@ -63,6 +66,8 @@ type node struct {
 	cordoned, draining bool
 	// detached is true if its replacement is launched before its termination.
 	detached bool
+	// interrupted is true if it is about to end without the roll.
+	interrupted bool
 }
 
 // controlPlane is the pool of the control-plane nodes. No instance group can have that name.
@@ -90,11 +95,12 @@ func newObservation(c Rules, s roll.Snapshot, pods []Pod, previous *observation)
 		o.addNodes(c, g)
 		o.addNextNodes(g)
 	}
+	o.findLosses(c, s, previous)
 
 	for _, summary := range pods {
 		p := &observedPod{Pod: summary}
 		o.setTimes(p, previous)
-		p.up = p.ready && o.now.Sub(p.readySince) >= p.minReady(c)
+		p.up = p.ready && o.now.Sub(p.readySince) >= p.minReady(c) && !o.isLost(p.node)
 
 		hasRecovered := p.up || !p.runningSince.IsZero() && o.now.Sub(p.runningSince) >= backOffReset
 		if p.trouble.kind == crashing && hasRecovered {
@@ -145,7 +151,7 @@ func (o *observation) addNodes(c Rules, g roll.Group) {
 		if i.Node != nil {
 			o.nodes[i.Node.Name] = node{
 				pool: pool, old: i.Outdated, new: !i.Outdated && !staysForNow, healthy: healthy,
-				cordoned: i.Node.Cordoned, draining: i.Node.Draining, detached: i.Detached,
+				cordoned: i.Node.Cordoned, draining: i.Node.Draining, detached: i.Detached, interrupted: i.Node.Interrupted,
 			}
 		}
 	}
@@ -157,7 +163,7 @@ func (o *observation) addNextNodes(g roll.Group) {
 	spare := -g.Desired
 	var detached []string
 	for _, i := range g.Instances {
-		if i.Node == nil || i.Node.Problem != "" || i.Node.Cordoned {
+		if i.Node == nil || i.Node.Problem != "" || i.Node.Cordoned || i.Node.Interrupted {
 			continue
 		}
 

@@ -120,6 +120,11 @@ const roomGrace = 20 * time.Second
 // awaitRoom waits briefly for a successor that fits on no node. Its predecessor may hold the only room, the host port or the place that its
 // anti-affinity allows. If something else is wrong, the trial finds that.
 func (d *decider) awaitRoom(e *entry, m *move, s *observedPod) {
+	if d.awaitsRoom(m.Node) && !d.stopping {
+		d.hold(e, m, d.lackOfRoom(m.Node))
+		return
+	}
+
 	if d.nodes[m.Node].isReplacedLater() || d.now.Sub(s.firstSeen) >= roomGrace {
 		d.giveUpSurge(m)
 		return

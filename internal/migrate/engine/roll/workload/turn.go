@@ -29,6 +29,8 @@ type turn struct {
 	holders map[string]bool
 	// isRollingOut is true while a Deployment is starting the pods of another template.
 	isRollingOut bool
+	// hasDisplacedPods is true while it lacks a pod because a worker was lost.
+	hasDisplacedPods bool
 	// leastRefused is the waiting move whose eviction was refused longest ago, or never; nil if none waits for its turn.
 	leastRefused *move
 	// hasYielded is true if an eviction has only just been taken back. It may still be on its way, so its turn goes to nobody yet.
@@ -65,6 +67,7 @@ func (d *decider) newTurn(e *entry) *turn {
 	hasSeveralOwners := len(d.tally(e).live) > 1
 	for _, p := range d.byWorkload[e.Workload] {
 		t.isRollingOut = t.isRollingOut || hasSeveralOwners && d.isStarting(p) && !successors[p.podID]
+		t.hasDisplacedPods = t.hasDisplacedPods || d.isDisplaced(p) && !successors[p.podID] && !d.asked[p.podID]
 	}
 
 	return t
@@ -100,6 +103,13 @@ func (t *turn) wait(m *move, reason string) {
 // prepare finds out how a pod can move, and moves it if its turn has come.
 func (t *turn) prepare(m *move, p *observedPod) {
 	if p.runsOnce && t.awaitsWork(m, p) {
+		return
+	}
+
+	if t.awaitsRoom(m.Node) {
+		m.Trial = nil // which may be bound to the lost node
+		m.enter(waiting, t.now)
+		t.hold(t.entry, m, t.lackOfRoom(m.Node))
 		return
 	}
 
@@ -147,6 +157,11 @@ func (t *turn) prepare(m *move, p *observedPod) {
 func (t *turn) evict(m *move, p *observedPod, owner nextpod.Owner) {
 	if !t.asked[p.podID] {
 		t.wait(m, "its node has yet to be cordoned")
+		return
+	}
+
+	if t.hasDisplacedPods && t.now.Sub(m.Entered) < maxNodeWait {
+		t.hold(t.entry, m, hindrance{reason: "its pods from an interrupted worker are starting first", excused: true})
 		return
 	}
 
