@@ -41,7 +41,7 @@ lint: $(filter bin/tools/%,$(GOLANGCI_LINT)) ## run gofmt and golangci-lint, whi
 
 lint-scripts: ## run shellcheck, pyflakes3 and actionlint
 	shellcheck .ci/run .ci/install tools/fuzz $$(git ls-files '*.sh' ':!*/testdata/boothook-*') # those are as earlier releases wrote them
-	pyflakes3 $$(git ls-files '*.py' ':!*/emulator.py' ':!*/etcdmanager.py') # those run appended to truths.py
+	pyflakes3 $$(git ls-files '*.py' ':!*/aging.py' ':!*/emulator.py' ':!*/etcdmanager.py') # those run appended to truths.py
 	$(ACTIONLINT)
 
 vulncheck: ## look for known vulnerabilities in what the binaries call

@@ -23,9 +23,11 @@ import (
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
-// truths are what AWS does and moto does not, delays are its eventual consistency, and etcdManager is what a cluster's etcd-manager does
-// in AWS; emulator serves all three.
+// truths are what AWS does and moto does not, aging is what it does to old clusters, delays are its eventual consistency, and etcdManager
+// is what a cluster's etcd-manager does in AWS; emulator serves all four.
 var (
+	//go:embed aging.py
+	aging string
 	//go:embed delays.py
 	delays string
 	//go:embed etcdmanager.py
@@ -80,7 +82,7 @@ func NewEmulator(python string, env ...string) (*Emulator, error) {
 
 // NewEmulatorWithRules is [NewEmulator] with other Python code in place of etcdmanager.py.
 func NewEmulatorWithRules(python, rules string, env ...string) (*Emulator, error) {
-	cmd := exec.Command(python, "-c", truths+rules+delays+emulator)
+	cmd := exec.Command(python, "-c", truths+aging+rules+delays+emulator)
 	cmd.Env, cmd.Stderr = append(os.Environ(), env...), os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {
