@@ -7,11 +7,14 @@ package offline
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
+	"testing"
 )
 
 // insideVariable tells the test binary that it runs in the namespace.
@@ -33,7 +36,7 @@ func Enter() {
 	if os.Getuid() != 0 || Inside() {
 		return
 	}
-	err := run()
+	err := run(os.Stdout, os.Stderr, nil, os.Args[1:])
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 		os.Exit(exit.ExitCode())
 	}
@@ -44,7 +47,29 @@ func Enter() {
 	os.Exit(0)
 }
 
-func run() error {
+// Resolve gives some hosts an address in the namespace, until the test ends.
+func Resolve(t testing.TB, address string, hosts ...string) {
+	t.Helper()
+	if !Inside() {
+		t.Fatal("outside the namespace, /etc/hosts is that of the machine")
+	}
+
+	before, err := os.ReadFile("/etc/hosts")
+	if err != nil {
+		t.Fatal(err)
+	}
+	write := func(text string) {
+		if err := os.WriteFile("/etc/hosts", []byte(text), 0o644); err != nil {
+			t.Error(err)
+		}
+	}
+
+	write(string(before) + address + "\t" + strings.Join(hosts, " ") + "\n")
+	t.Cleanup(func() { write(string(before)) })
+}
+
+// run runs the test binary in a new namespace, with additional environment variables.
+func run(stdout, stderr io.Writer, env, args []string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -63,9 +88,9 @@ func run() error {
 		setup += " && ip route add local " + network + " dev lo"
 	}
 	setup += ` && exec "$0" "$@"`
-	cmd := exec.Command("/bin/sh", append([]string{"-c", setup, self}, os.Args[1:]...)...)
-	cmd.Env = append(os.Environ(), insideVariable+"=yes")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd := exec.Command("/bin/sh", append([]string{"-c", setup, self}, args...)...)
+	cmd.Env = slices.Concat(os.Environ(), env, []string{insideVariable + "=yes"})
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, stdout, stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	return cmd.Run()
 }

@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"io"
 	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 )
 
@@ -23,6 +25,26 @@ func Downloads(channel []byte) http.Handler {
 			_, _ = w.Write(channel)
 		default:
 			http.NotFound(w, r)
+		}
+	})
+}
+
+// OldHosts are what old releases of kOps contact in addition: other download sites, and AWS's own endpoints despite $AWS_ENDPOINT_URL.
+var OldHosts = []string{
+	"storage.googleapis.com", "github.com", "iam.amazonaws.com", "sts.amazonaws.com", "route53.amazonaws.com",
+	"autoscaling.us-east-1.amazonaws.com", "ec2.us-east-1.amazonaws.com", "elasticloadbalancing.us-east-1.amazonaws.com",
+	"events.us-east-1.amazonaws.com", "sqs.us-east-1.amazonaws.com", "ssm.us-east-1.amazonaws.com", "sts.us-east-1.amazonaws.com",
+}
+
+// OrAWS passes requests for AWS's endpoints to an emulator, and the others to site.
+func OrAWS(emulator *url.URL, site http.Handler) http.Handler {
+	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(emulator) }}
+
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.Host, ".amazonaws.com") {
+			proxy.ServeHTTP(w, r)
+		} else {
+			site.ServeHTTP(w, r)
 		}
 	})
 }
