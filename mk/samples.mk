@@ -29,8 +29,8 @@ bin/samples: $(SAMPLESOURCES) bin/kops-1.35 bin/kops-1.36 | kops-sources
 	$(GENSAMPLES) -out $@
 
 # The sample is in the repository, since the six old releases take an hour to compile.
-aged-sample: build moto bin/kops-1.35 | kops-sources ## regenerate the aged sample with OLD_KOPS, a directory of binaries named like kops-1.25.4
-	$(GENSAMPLES) -old-kops "$${OLD_KOPS:?}" -out internal/testing/fixture/testdata/aged.json
+aged-sample: build moto old-kops bin/kops-1.35 | kops-sources ## regenerate the aged sample with the old releases of kOps
+	$(GENSAMPLES) -old-kops bin -out internal/testing/fixture/testdata/aged.json
 
 # RUN is matched against the names of the files in test/previews/testdata. Only the clusters named direct need kOps 1.37.
 previews: build kubernetes kops moto $(if $(RUN),$(if $(findstring direct,$(RUN)),bin/kops-1.37),bin/kops-1.37) | kops-sources

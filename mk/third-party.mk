@@ -39,6 +39,11 @@ $(AWSPROVIDER):
 
 kops: bin/kops-1.35 bin/kops-1.36
 
+# The releases on the upgrade path of a cluster of 2022. Its test also reads their source.
+OLDKOPS := 1.25 1.26 1.27 1.28 1.32
+old-kops: $(OLDKOPS:%=bin/kops-%)
+	@for minor in $(OLDKOPS); do go -C test/cluster/kops-$$minor mod download k8s.io/kops || exit 1; done
+
 # kOps waits for its cloud, so optimizing it would only make the build longer. Without the tags, which kOps's own build has,
 # protokube and dns-controller cannot use weave gossip.
 KOPSTAGS := -tags=peer_name_alternative,peer_name_hash
@@ -130,4 +135,4 @@ E2EPROGRAMS = kops kops-programs bin/e2e/etcd-v3.6.11 bin/e2e/etcd-v3.6.12 \
 e2e-programs: bin/e2e/_rootfs bin/kubelet $(E2EPROGRAMS)
 	go build -buildvcs=false -ldflags='-s -w' -o bin/e2e/ ./test/e2e/fake
 
-.PHONY: kubernetes opentofu kops kops-programs e2e-programs
+.PHONY: kubernetes opentofu kops old-kops kops-programs e2e-programs
