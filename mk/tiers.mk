@@ -48,7 +48,7 @@ engine-race: kops-sources $(if $(FULL),moto)
 	$(if $(FULL),$(RACE) -tag race_sample -- $(RACEFLAGS))
 
 test-kops: build kubernetes kops samples $(if $(call in-full,test/terraform),opentofu) $(if $(call in-full,test/upgrade test/order),bin/kops-1.37)
-test-kops: $(if $(call in-full,test/cluster),$(CLIENTS))
+test-kops: $(if $(call in-full,test/cluster),$(CLIENTS) $(if $(if $(RUN),$(findstring UpgradePath,$(RUN)),all),old-kops opentofu))
 test-kops: #> the real kOps, API server and OpenTofu on emulated clouds, with fake nodes (root)
 	$(PROGRAMS) $(TIER) -tag kops $(FOLDERS) -- -timeout 4h | $(FIGURES)
 

@@ -3,10 +3,7 @@
 package cluster
 
 import (
-	"fmt"
 	"os"
-	"os/exec"
-	"regexp"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/testing/tofu"
@@ -14,8 +11,6 @@ import (
 )
 
 // These are the parts of a row with Terraform in which the operator does what docs/guides/terraform.md says.
-
-const terraformDir = "out/terraform"
 
 // needsPatch is the release of kOps that leaves the load balancer's addresses out of its files.
 const needsPatch = "1.36"
@@ -26,14 +21,7 @@ func (r row) terraformFlags() []string {
 
 // createWithTerraform creates the load balancer first, because kOps writes its DNS name into the files only once it exists.
 func (r row) createWithTerraform() {
-	environ, err := tofu.Environ(os.Getenv("MUSTER_BIN"), r.TempDir())
-	if err != nil {
-		r.Fatal(err)
-	}
-	for _, variable := range append(environ, "TF_CLI_ARGS=-no-color") {
-		name, value, _ := strings.Cut(variable, "=")
-		r.Setenv(name, value)
-	}
+	r.environTofu()
 	name := strings.ReplaceAll(r.name, ".", "-")
 	balancer := "-target=aws_lb.api-" + name
 	if r.spec.Balancer == matrix.Classic {
@@ -47,19 +35,6 @@ func (r row) createWithTerraform() {
 	}
 	r.generateAndPatch(r.kopsBefore, r.spec.FirstKops)
 	r.tofu("apply", "-auto-approve")
-}
-
-// volumeTargets returns the flags that select etcd's volumes. They are created before the control plane, because an emulated node
-// attaches a volume at once, while OpenTofu still waits for it to become available.
-func (r row) volumeTargets() (flags []string) {
-	text, err := os.ReadFile(terraformDir + "/kubernetes.tf")
-	if err != nil {
-		r.Fatal(err)
-	}
-	for _, match := range regexp.MustCompile(`resource "(aws_ebs_volume)" "(.+)"`).FindAllSubmatch(text, -1) {
-		flags = append(flags, fmt.Sprintf("-target=%s.%s", match[1], match[2]))
-	}
-	return flags
 }
 
 // completeTerraformRollback removes what a rollback leaves, in two parts.
@@ -81,24 +56,10 @@ func (r row) wantMigratedWithTerraform() {
 	r.wantOutput(r.kops("rolling-update", "cluster", "--cloudonly"), "No rolling-update required")
 }
 
-func (r row) generate(kops func(...string) string) {
-	kops("update", "cluster", "--create-kube-config=false", "--target=terraform", "--out="+terraformDir)
-}
-
 // generateAndPatch also adds the load balancer's addresses, if the release needs that.
 func (r row) generateAndPatch(kops func(...string) string, release string) {
 	r.generate(kops)
 	if release == needsPatch {
 		r.do(0, "patch", "terraform", terraformDir, "--yes")
 	}
-}
-
-// tofu runs a command of OpenTofu, which has to succeed.
-func (r row) tofu(args ...string) string {
-	r.Helper()
-	out, err := exec.CommandContext(r.Context(), tofu.Path(os.Getenv("MUSTER_BIN")), append([]string{"-chdir=" + terraformDir}, args...)...).CombinedOutput()
-	if err != nil {
-		r.Fatalf("tofu %s: %v\n%s", strings.Join(args, " "), err, out)
-	}
-	return string(out)
 }

@@ -54,6 +54,8 @@ type setup struct {
 	realAddons bool
 	// bootInterval is [kopstest.Booter.Every].
 	bootInterval time.Duration
+	// environment is [kopstest.Booter.Environment].
+	environment kopstest.Environment
 }
 
 const (
@@ -94,7 +96,7 @@ func loadSetup(t *testing.T, sample string) *setup {
 // startNodes makes machines boot and kubelets work, until the test ends.
 func (s *setup) startNodes() {
 	s.Helper()
-	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.Typed, RealAddons: s.realAddons, Every: s.bootInterval}
+	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.Typed, RealAddons: s.realAddons, Every: s.bootInterval, Environment: s.environment}
 	ctx, stop := context.WithCancel(s.Context())
 	var running sync.WaitGroup
 	running.Go(func() { s.booter.Run(ctx) })
