@@ -13,11 +13,14 @@ func (v *view) mayTerminate(g *groupView, i *instanceView) (reason string, ok bo
 	}
 
 	reason = v.whySafeToTerminate(i)
+	isEmpty := reason != ""
+	othersAreAvailable := len(v.controlPlaneFailures(i.ID)) == 0
+
 	if v.needsHandover(i) {
 		isReady := v.isAfter(i, launchSuccessor) && v.isAfter(i, evictAddons)
-		return reason + ", and its successor has booted", reason != "" && isReady && len(v.controlPlaneFailures(i.ID)) == 0
+		return reason + ", and its successor has booted", isEmpty && isReady && othersAreAvailable
 	}
-	return reason, reason != "" && (!g.ControlPlane || len(v.controlPlaneFailures(i.ID)) == 0)
+	return reason, isEmpty && (!g.ControlPlane || othersAreAvailable)
 }
 
 // whySafeToTerminate returns why no pod can be running on an instance; empty if one may be. A missing Node alone is no

@@ -84,6 +84,7 @@ func (h *history) observe(s Snapshot, o Options) {
 	if s.Unknown != "" {
 		return
 	}
+
 	for _, a := range s.Absences {
 		if !a.Until.IsZero() { // it has a deadline of its own, while a wait for a node has the roll's
 			h.progressed = s.Time
@@ -94,6 +95,7 @@ func (h *history) observe(s Snapshot, o Options) {
 			h.progressed = r.Advanced
 		}
 	}
+
 	h.noteLosses(s)
 	for _, g := range s.Groups {
 		h.noteShortage(g, s.Time)
@@ -110,14 +112,18 @@ const maxClockSkew = time.Minute
 // recordOf returns the record of an instance, and creates one for a new instance.
 func (h *history) recordOf(g Group, i Instance, now time.Time, o Options) *instanceHistory {
 	// Some clouds give a new instance the ID of the one that it replaces.
-	if r := h.instances[i.ID]; r != nil && (i.Outdated || !r.hasBegun(terminate) || r.running != "") {
-		return r
+	known := h.instances[i.ID]
+	isReused := known != nil && !i.Outdated && known.hasBegun(terminate) && known.running == ""
+	if known != nil && !isReused {
+		return known
 	}
+
 	r := &instanceHistory{fresh: h.observed || now.Sub(i.Launched) < o.JoinTimeout, done: map[verb]time.Time{}}
 	if since, ok := h.vacated[g.Name]; ok {
 		r.own = i.Launched.IsZero() || i.Launched.After(since.Add(-maxClockSkew))
 	}
 	h.instances[i.ID] = r
+
 	switch {
 	case !h.observed && len(h.replacements) == 0:
 		// As in kOps, one successful validation is enough for a cluster in which nothing is being replaced.
@@ -139,6 +145,7 @@ func (r *instanceHistory) updateHealthTimes(i Instance, now time.Time, o Options
 	case r.healthySince.IsZero():
 		r.healthySince = now
 	}
+
 	switch {
 	case r.isAvailable(now, o):
 		r.wasAvailable, r.failingSince = true, time.Time{}
@@ -180,15 +187,20 @@ func (h *history) beginAction(a action, now time.Time) {
 		}
 		return
 	}
-	if _, ok := h.vacated[a.group]; !ok && (a.verb == detach || a.verb == terminate) {
+
+	_, wasVacated := h.vacated[a.group]
+	vacates := a.verb == detach || a.verb == terminate
+	if vacates && !wasVacated {
 		h.vacated[a.group] = now
 	}
+
 	id := a.instance.ID
 	h.instances[id].running = a.verb
 	delete(h.instances[id].done, a.verb)
 	if a.successor != "" {
 		h.instances[a.successor].successor = true
 	}
+
 	if !h.startsReplacement(a) {
 		return
 	}
@@ -204,6 +216,7 @@ func (h *history) endAction(a action, succeeded bool, now time.Time) {
 		delete(h.tainting, a.group)
 		return
 	}
+
 	r := h.instances[a.instance.ID]
 	r.running = ""
 	if succeeded {
@@ -212,6 +225,7 @@ func (h *history) endAction(a action, succeeded bool, now time.Time) {
 			r.done[deregister] = now
 		}
 	}
+
 	if a.instance.Outdated {
 		h.progressed = now
 	}

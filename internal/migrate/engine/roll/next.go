@@ -60,16 +60,18 @@ func decideNext(v *view) decision {
 
 	pending := append(v.pendingFailures(blockers), v.absenceFailures()...)
 	mayEnd := idle && len(v.Absences) == 0
+	isReplacing := func(g *groupView) bool { return g.rolled && g.unfinishedReplacementCount() > 0 }
 	switch {
 	case mayEnd && len(blockers) == 0 && !slices.ContainsFunc(v.groups, v.hasWork):
 		return decision{done: true}
-	case mayEnd && v.Pause && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.rolled && g.unfinishedReplacementCount() > 0 }):
+	case mayEnd && v.Pause && !slices.ContainsFunc(v.groups, isReplacing):
 		return decision{paused: true}
 	case stalled && len(pending) == 0:
 		return decision{stop: fmt.Errorf("no replacement has advanced for %s; a new node may be alternating between Ready and NotReady", humanize.Duration(v.JoinTimeout))}
 	case stalled:
 		return v.timedOut(pending)
 	}
+
 	return decision{waiting: v.describeWait(pending)}
 }
 
@@ -82,7 +84,9 @@ func (v *view) timedOut(failures []Failure) decision {
 func (v *view) whyEndless() string {
 	for _, g := range v.Groups {
 		for _, i := range g.Instances {
-			if r := v.history.instances[i.ID]; i.Outdated && r.own && (r.registered || v.history.launchedOutdated[g.Name] > 1) {
+			r := v.history.instances[i.ID]
+			isNoAccident := r.registered || v.history.launchedOutdated[g.Name] > 1
+			if i.Outdated && r.own && isNoAccident {
 				return fmt.Sprintf("%s of %s is outdated although it was launched during this step, so the replacement might never end; "+
 					"find out what changes the instance group, or marks its instances", i.ID, g.Name)
 			}
@@ -94,14 +98,20 @@ func (v *view) whyEndless() string {
 // finishedReplacements returns the replacements that are complete: the old instance is gone, another is available in its place, and
 // the cluster passes validation. Validation is not waited for while disposable instances are left, which may be its cause.
 func (v *view) finishedReplacements(blocked bool) (all []*replacement) {
-	if blocked && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.countInstancesWithStatus(disposable) > 0 }) {
+	hasDisposable := func(g *groupView) bool { return g.countInstancesWithStatus(disposable) > 0 }
+	if blocked && !slices.ContainsFunc(v.groups, hasDisposable) {
 		return nil
 	}
+
 	for _, g := range v.groups {
-		gone := slices.DeleteFunc(slices.Clone(g.gone), func(r *replacement) bool {
+		var gone []*replacement
+		for _, r := range g.gone {
 			old := v.history.instances[r.ID]
-			return old != nil && old.running != ""
-		})
+			if old == nil || old.running == "" {
+				gone = append(gone, r)
+			}
+		}
+
 		n := min(len(gone), g.unfinishedReplacementCount()-g.awayCount())
 		all = append(all, gone[:max(n, 0)]...)
 	}
@@ -123,6 +133,7 @@ type scheduler struct {
 // newScheduler prepares to choose a rolling update's next actions. blocked means that no working node may be removed.
 func newScheduler(v *view, blocked bool) *scheduler {
 	s := &scheduler{view: v, blocked: blocked, nodesFail: len(v.nodeBlockers()) > 0, freeDrains: v.total}
+
 	newNodes, away := 0, 0
 	for _, g := range v.groups {
 		if g.rolled {
@@ -134,9 +145,11 @@ func newScheduler(v *view, blocked bool) *scheduler {
 		}
 	}
 	s.free = limit.Batch(newNodes, v.total) - away
+
 	for _, r := range v.history.instances {
 		s.terminating = s.terminating || r.running == terminate
 	}
+
 	return s
 }
 
@@ -163,6 +176,7 @@ func (s *scheduler) chooseNextActions() []action {
 			groups = append(groups, gs)
 		}
 	}
+
 	if s.Pause || s.free <= 0 {
 		return s.actions
 	}
@@ -185,6 +199,7 @@ func (s *scheduler) candidates(groups []*groupScheduler) (all []candidate) {
 	for _, r := range s.history.replacements {
 		unfinished[r.ID] = true
 	}
+
 	urgency := func(i *instanceView) int {
 		switch {
 		case i.status == disposable:
@@ -196,16 +211,19 @@ func (s *scheduler) candidates(groups []*groupScheduler) (all []candidate) {
 		}
 		return 3
 	}
+
 	for _, g := range groups {
 		if !s.needsMoreReplacements(g.groupView) || len(g.warm) > 0 {
 			continue
 		}
 		for _, i := range g.instances {
-			if i.Outdated && !i.inProgress() && (i.status == available || i.status == disposable) {
+			mayBegin := i.status == available || i.status == disposable
+			if i.Outdated && !i.inProgress() && mayBegin {
 				all = append(all, candidate{group: g, instance: i})
 			}
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(urgency(a.instance), urgency(b.instance)), s.compareCandidates(a, b))
 	})
@@ -223,5 +241,6 @@ func (s *scheduler) compareCandidates(a, b candidate) int {
 	if s.ControlPlane {
 		return cmp.Compare(b.instance.Addr, a.instance.Addr)
 	}
+
 	return cmp.Or(cmp.Compare(b.group.Desired, a.group.Desired), cmp.Compare(a.group.Name, b.group.Name), cmp.Compare(a.instance.ID, b.instance.ID))
 }

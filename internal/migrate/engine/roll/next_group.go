@@ -24,19 +24,26 @@ type groupScheduler struct {
 // newGroupScheduler prepares to choose one group's next actions, by computing its free surge and spare capacity.
 func newGroupScheduler(all *scheduler, g *groupView) *groupScheduler {
 	s := &groupScheduler{groupView: g, all: all}
+
+	isSurging := func(i *instanceView) bool { return i.inProgress() && i.isDetached() }
 	s.free = limit.Batch(g.availableNewNodeCount(), g.budget.Total()) - max(g.awayCount(), g.unfinishedReplacementCount())
-	s.freeSurge = g.budget.Surge - g.count(func(i *instanceView) bool { return i.inProgress() && i.isDetached() })
-	s.spare = g.countInstancesWithStatus(available) - g.Desired
+	s.freeSurge = g.budget.Surge - g.count(isSurging)
+
 	// A group that can surge loses no capacity before a new node has shown that the launch template works.
+	s.spare = g.countInstancesWithStatus(available) - g.Desired
 	if g.budget.Surge == 0 || g.availableNewNodeCount() > 0 {
 		s.spare += g.budget.Unavailable
 	}
+
 	for _, i := range g.instances {
-		if !i.Outdated && i.Detached && i.status == available && !i.successor {
+		worksOutsideGroup := !i.Outdated && i.Detached && i.status == available
+		if worksOutsideGroup && !i.successor {
 			s.successors = append(s.successors, i)
 		}
 	}
-	s.unmatched = len(s.successors) - g.count(func(i *instanceView) bool { return i.status == leaving && !i.isDetached() })
+	leavesItsPlace := func(i *instanceView) bool { return i.status == leaving && !i.isDetached() }
+	s.unmatched = len(s.successors) - g.count(leavesItsPlace)
+
 	return s
 }
 
@@ -51,11 +58,17 @@ func (s *groupScheduler) addAction(v verb, i *instanceView) {
 // none, so a share of all clients' connections would hang.
 func (s *groupScheduler) scheduleTargetRegistration() {
 	for _, i := range s.instances {
-		switch t := i.Target; {
-		case t == nil || i.Outdated || i.running != "" || i.hasDone(admitTraffic):
-		case t.APIServerReady && (!t.Registered || i.hasDone(withholdTraffic)):
+		t := i.Target
+		isNewTarget := t != nil && !i.Outdated
+		if !isNewTarget || i.running != "" || i.hasDone(admitTraffic) {
+			continue
+		}
+
+		isWithheld := !t.Registered || i.hasDone(withholdTraffic)
+		switch {
+		case t.APIServerReady && isWithheld:
 			s.addAction(admitTraffic, i)
-		case !t.APIServerReady && t.Registered && i.status == joining && !i.hasDone(withholdTraffic):
+		case !t.APIServerReady && !isWithheld && i.status == joining:
 			s.addAction(withholdTraffic, i)
 		}
 	}
@@ -75,6 +88,7 @@ func (s *groupScheduler) tryBeginReplacement(i *instanceView) bool {
 	if s.free <= 0 || i.status == available && s.all.blocked {
 		return false
 	}
+
 	switch {
 	case i.mayRunPods() && s.unmatched <= 0 && s.freeSurge > 0:
 		s.freeSurge--
@@ -85,6 +99,7 @@ func (s *groupScheduler) tryBeginReplacement(i *instanceView) bool {
 	default:
 		return false
 	}
+
 	s.free--
 	s.taintOutdated()
 	return true
@@ -103,55 +118,116 @@ func (s *groupScheduler) scheduleDeregistration(i *instanceView) {
 // continueReplacements adds the next action of each replacement in progress.
 func (s *groupScheduler) continueReplacements() {
 	for _, i := range s.instances {
-		switch {
-		case !i.inProgress() && s.blocksReplacement(i) && s.tryTakeOutOfService(i):
+		if i.inProgress() {
+			if s.continueReplacement(i) {
+				return
+			}
+			continue
+		}
+
+		if s.blocksReplacement(i) && s.tryTakeOutOfService(i) {
 			s.addAction(deregister, i)
 			s.free = 0
-		case !i.inProgress() || i.running != "":
-		case !i.hasDone(deregister):
-			// This never waits: for a detached instance the deregistration delay passes while its replacement boots.
-			s.addAction(deregister, i)
-			s.taintOutdated()
-		case s.all.needsHandover(i) && i.Node != nil && !i.hasDone(launchSuccessor):
-			s.addAction(launchSuccessor, i)
-		case i.hasDone(drain) && s.all.isKeptForPods(i) && i.Node.Cordoned:
-		case s.all.isHandingOver(i) && s.all.hasStaleSuccessor(i):
-			s.addAction(launchSuccessor, i)
-		case s.all.isHandingOver(i) && !i.hasDone(evictAddons):
-			s.addAction(evictAddons, i)
-		case s.all.whySafeToTerminate(i) != "" && i.status != joining:
-			s.scheduleTermination(i)
-		case i.Node == nil || s.all.history.tainting[s.Name] || i.hasDone(drain) && i.Node.Cordoned:
-		case s.tryTakeOutOfService(i):
-			leavesAddons := i.hasDone(launchSuccessor) && !i.hasDone(evictAddons)
-			s.all.actions = append(s.all.actions, action{verb: drain, group: s.Name, instance: i.Instance, handsOver: leavesAddons})
-		case !i.isDetached() && !s.all.isBlocked(i) && s.spare < 0 && s.freeSurge > 0:
-			// An earlier process began without surge, or the spare node has failed since.
-			s.freeSurge--
-			s.addAction(detach, i)
-		case !i.isDetached() && !s.all.isBlocked(i) && s.isDeadlocked():
-			s.addAction(drain, i)
-			return
 		}
 	}
+}
+
+// continueReplacement adds the next action of one replacement. Its cases are the stages of a replacement, in their order. It reports
+// whether the group's other replacements have to wait for that action.
+func (s *groupScheduler) continueReplacement(i *instanceView) (goesAlone bool) {
+	handsOver := s.all.needsHandover(i) && i.Node != nil
+	isEmpty := s.all.whySafeToTerminate(i) != ""
+	isDrained := i.hasDone(drain) && i.Node != nil && i.Node.Cordoned
+
+	switch {
+	case i.running != "":
+		// An instance has one action at a time.
+
+	case !i.hasDone(deregister):
+		// This never waits: for a detached instance the deregistration delay passes while its replacement boots.
+		s.addAction(deregister, i)
+		s.taintOutdated()
+
+	case handsOver && !i.hasDone(launchSuccessor):
+		s.addAction(launchSuccessor, i)
+
+	case isDrained && s.all.isKeptForPods(i):
+		// Its pods may have to return to it.
+
+	case s.all.isHandingOver(i) && s.all.hasStaleSuccessor(i):
+		s.addAction(launchSuccessor, i)
+
+	case s.all.isHandingOver(i) && !i.hasDone(evictAddons):
+		s.addAction(evictAddons, i)
+
+	case isEmpty && i.status != joining:
+		s.scheduleTermination(i)
+
+	case i.Node == nil:
+		// There is nothing to drain, and no evidence yet that it runs no pods.
+
+	case isDrained:
+		// Only the next snapshot can be the evidence for its termination.
+
+	case s.all.history.tainting[s.Name]:
+		// Its pods would move to outdated nodes that have no taint yet.
+
+	default:
+		return s.scheduleDrain(i)
+	}
+
+	return false
+}
+
+// scheduleDrain drains an instance if the cluster can do without it, or else tries to get the capacity for that. It reports whether the
+// drain is beyond the limit, and so has to be the only one.
+func (s *groupScheduler) scheduleDrain(i *instanceView) (goesAlone bool) {
+	if s.tryTakeOutOfService(i) {
+		leavesAddons := i.hasDone(launchSuccessor) && !i.hasDone(evictAddons)
+		s.all.actions = append(s.all.actions, action{verb: drain, group: s.Name, instance: i.Instance, handsOver: leavesAddons})
+		return false
+	}
+	if i.isDetached() || s.all.isBlocked(i) {
+		return false
+	}
+
+	// An earlier process began without surge, or the spare node has failed since.
+	if s.spare < 0 && s.freeSurge > 0 {
+		s.freeSurge--
+		s.addAction(detach, i)
+		return false
+	}
+
+	if s.isDeadlocked() {
+		s.addAction(drain, i)
+		return true
+	}
+	return false
 }
 
 // blocksReplacement reports whether i is an outdated worker that is stopped or broken and has no Node, while a
 // replacement in progress waits for the capacity that i fails to provide. That instance is replaced regardless of the
 // limit, since no slot would ever become free for it.
 func (s *groupScheduler) blocksReplacement(i *instanceView) bool {
-	return i.status == disposable && i.Node == nil && !s.ControlPlane && s.spare <= 0 &&
-		s.count(func(o *instanceView) bool { return o.inProgress() && o.status == available }) > 0
+	isDeadWorker := i.status == disposable && i.Node == nil && !s.ControlPlane
+	awaitsDrain := func(o *instanceView) bool { return o.inProgress() && o.status == available }
+
+	return isDeadWorker && s.spare <= 0 && s.count(awaitsDrain) > 0
 }
 
 // isDeadlocked reports whether the group lacks only the nodes that the roll has taken out of service, and none of them
 // has an action in progress. That happens when the limit is lowered below their number; they are then drained one at a
 // time.
 func (s *groupScheduler) isDeadlocked() bool {
-	isBusy := func(i *instanceView) bool { return i.running != "" || i.hasDone(drain) }
 	leavingNodes := s.countInstancesWithStatus(leaving)
-	return leavingNodes > 1 && s.countInstancesWithStatus(available)+leavingNodes == len(s.instances) && s.MissingCount() == 0 && s.count(isBusy) == 0 &&
-		!slices.ContainsFunc(s.all.actions, func(a action) bool { return a.group == s.Name })
+	lacksOnlyThose := s.countInstancesWithStatus(available)+leavingNodes == len(s.instances) && s.MissingCount() == 0
+	if leavingNodes <= 1 || !lacksOnlyThose {
+		return false
+	}
+
+	isBusy := func(i *instanceView) bool { return i.running != "" || i.hasDone(drain) }
+	isOfGroup := func(a action) bool { return a.group == s.Name }
+	return s.count(isBusy) == 0 && !slices.ContainsFunc(s.all.actions, isOfGroup)
 }
 
 // tryTakeOutOfService reports whether the cluster can do without an instance now, and if so counts it as gone.
@@ -159,18 +235,23 @@ func (s *groupScheduler) tryTakeOutOfService(i *instanceView) bool {
 	if len(s.all.controlPlaneFailures(i.ID)) > 0 {
 		return false
 	}
+
 	broken := !i.isHealthy() && (i.status == leaving || i.status == disposable)
-	switch {
-	case i.status == leaving:
+	if i.status == leaving { // it is counted already
 		return broken || !s.all.isBlocked(i) && s.spare >= 0
-	case s.all.freeDrains <= 0, broken && s.awaitsReplacement(i):
+	}
+	if s.all.freeDrains <= 0 || broken && s.awaitsReplacement(i) {
 		return false
-	case broken:
-	case s.all.blocked || s.spare <= 0 || i.status != available:
-		return false
-	default:
+	}
+
+	// A broken node takes no capacity with it.
+	if !broken {
+		if s.all.blocked || s.spare <= 0 || i.status != available {
+			return false
+		}
 		s.spare--
 	}
+
 	s.all.freeDrains--
 	return true
 }
@@ -178,7 +259,9 @@ func (s *groupScheduler) tryTakeOutOfService(i *instanceView) bool {
 // awaitsReplacement reports whether a node was detached, and the group has yet to get the node that takes its pods.
 func (s *groupScheduler) awaitsReplacement(i *instanceView) bool {
 	isJoining := func(o *instanceView) bool { return !o.Outdated && o.status == joining }
-	return i.mayRunPods() && i.isDetached() && (!i.Detached || s.MissingCount() > 0 || s.count(isJoining) > 0)
+	lacksNode := !i.Detached || s.MissingCount() > 0 || s.count(isJoining) > 0
+
+	return i.mayRunPods() && i.isDetached() && lacksNode
 }
 
 func (s *groupScheduler) scheduleTermination(i *instanceView) {
@@ -186,30 +269,38 @@ func (s *groupScheduler) scheduleTermination(i *instanceView) {
 	if !i.isDetached() && len(s.all.controlPlaneFailures(i.ID)) > 0 {
 		return // its replacement might not be able to join
 	}
-	swap := len(s.successors) > 0 && !i.isDetached() && !i.Warm
+
 	// Attaching a successor changes the group's sizes, which two calls must not do at once.
-	if !ok || s.all.terminating && (swap || s.all.TerminateSerially) {
+	swap := len(s.successors) > 0 && !i.isDetached() && !i.Warm
+	awaitsAnother := s.all.terminating && (swap || s.all.TerminateSerially)
+	if !ok || awaitsAnother {
 		return
 	}
+
 	a := action{verb: terminate, group: s.Name, instance: i.Instance, reason: reason, handsOver: s.all.needsHandover(i)}
 	if swap {
 		a.successor, s.successors = s.successors[0].ID, s.successors[1:]
 	}
-	s.all.actions, s.all.terminating = append(s.all.actions, a), true
+	s.all.actions = append(s.all.actions, a)
+	s.all.terminating = true
 }
 
 // taintOutdated taints the group's outdated nodes, each once.
 func (s *groupScheduler) taintOutdated() {
 	h := s.all.history
-	if h.tainting[s.Name] || slices.ContainsFunc(s.all.actions, func(a action) bool { return a.verb == taint && a.group == s.Name }) {
+	taintsGroup := func(a action) bool { return a.verb == taint && a.group == s.Name }
+	if h.tainting[s.Name] || slices.ContainsFunc(s.all.actions, taintsGroup) {
 		return
 	}
+
 	var nodes []string
 	for _, i := range s.instances {
-		if i.Outdated && i.Node != nil && !i.Node.Tainted && !i.Node.Cordoned && !h.tainted[i.Node.Name] {
+		attractsPods := i.Node != nil && !i.Node.Tainted && !i.Node.Cordoned
+		if i.Outdated && attractsPods && !h.tainted[i.Node.Name] {
 			nodes = append(nodes, i.Node.Name)
 		}
 	}
+
 	if len(nodes) > 0 {
 		s.all.actions = append(s.all.actions, action{verb: taint, group: s.Name, nodes: nodes})
 	}

@@ -45,6 +45,7 @@ func (p *replacementTimer) add(began, ended time.Time) {
 // progress counts the replaced and total nodes of a rolling update, and estimates the time left from the average.
 func (p *replacementTimer) progress(v *view) Progress {
 	progress := Progress{Validated: len(v.blockers()) == 0}
+
 	left, width := 0, 0
 	for _, g := range v.groups {
 		for _, i := range g.instances {
@@ -52,6 +53,7 @@ func (p *replacementTimer) progress(v *view) Progress {
 				progress.Working = append(progress.Working, i.ID)
 			}
 		}
+
 		if g.rolled {
 			progress.Done += max(min(g.availableNewNodeCount(), g.Desired-g.outdatedInstanceCount()), 0)
 			progress.Total += g.Desired
@@ -59,6 +61,7 @@ func (p *replacementTimer) progress(v *view) Progress {
 			width += min(g.budget.Total(), g.outdatedInstanceCount())
 		}
 	}
+
 	if p.n == 0 {
 		return progress
 	}

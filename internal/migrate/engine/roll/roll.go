@@ -68,16 +68,19 @@ func (r *Roll) Run(ctx context.Context) error {
 			_ = r.recordResult(<-r.results) // the first error is the cause
 		}
 	}()
+
 	if err := r.settleHandover(ctx); err != nil {
 		return err
 	}
 	r.history.progressed = time.Now()
+
 	waiting, logged := "", time.Now()
 	for {
 		v, d, err := r.decide(ctx)
 		if err != nil {
 			return err
 		}
+
 		r.reportWait(d.waiting, v.deadline())
 		switch {
 		case d.done:
@@ -90,6 +93,7 @@ func (r *Roll) Run(ctx context.Context) error {
 			r.Supervisor.Log("waiting: " + d.waiting)
 			waiting, logged = d.waiting, time.Now()
 		}
+
 		for _, a := range d.actions {
 			if err := r.startAction(ctx, waits, a); err != nil {
 				return err
@@ -112,9 +116,11 @@ func (r *Roll) settleHandover(ctx context.Context) error {
 func (r *Roll) decide(ctx context.Context) (v *view, d decision, err error) {
 	var expires time.Time // of v
 	for {
-		if r.Controls, err = r.Supervisor.Controls(ctx); err != nil {
+		r.Controls, err = r.Supervisor.Controls(ctx)
+		if err != nil {
 			return nil, d, err
 		}
+
 		if time.Now().Before(expires) && !r.ControlPlane {
 			// The supervisor took less time than an observation does, so a new one would be little more current.
 			v = newView(v.Snapshot, r.history, r.Options)
@@ -130,14 +136,18 @@ func (r *Roll) decide(ctx context.Context) (v *view, d decision, err error) {
 		if retry.IsPermanent(r.unobserved) {
 			return nil, d, r.unobserved
 		}
+
 		if can, known := v.canWorkersJoin(); known && r.RecordJoining != nil {
 			if err := r.RecordJoining(ctx, can); err != nil {
 				return nil, d, err
 			}
 		}
-		if d = decideNext(v); len(d.finished) == 0 {
+
+		d = decideNext(v)
+		if len(d.finished) == 0 {
 			return v, d, nil
 		}
+
 		r.reportWait("", time.Time{})
 		if err := r.finishReplacements(ctx, v, d.finished); err != nil {
 			return nil, d, err
@@ -149,13 +159,16 @@ func (r *Roll) decide(ctx context.Context) (v *view, d decision, err error) {
 func (r *Roll) observe(ctx context.Context) *view {
 	began := time.Now()
 	s, err := r.Cluster.Observe(ctx)
-	if r.unobserved = err; err != nil {
+	r.unobserved = err
+	if err != nil {
 		s = Snapshot{Unknown: humanize.Line(err.Error())}
 	}
 	if r.successorFirst {
 		s = s.withoutSuccessor()
 	}
-	if s.Time = began; err == nil {
+	s.Time = began
+
+	if err == nil {
 		r.last = s
 	}
 	r.history.observe(s, r.Options)
@@ -217,24 +230,29 @@ func (r *Roll) startAction(ctx, waits context.Context, a action) error {
 			return r.unlessUnanswered(ctx, a, err)
 		}
 	}
+
 	if r.history.startsReplacement(a) {
 		if err := r.Supervisor.Begin(Replacement{Group: a.group, ID: a.instance.ID}); err != nil {
 			return err
 		}
 	}
+
+	isReportedByHandover := r.successorFirst && a.verb == deregister
 	if a.verb == terminate {
 		if err := r.Supervisor.Terminating(a.instance.ID, a.reason); err != nil {
 			return err
 		}
-	} else if !r.successorFirst || a.verb != deregister { // a handover reports its own progress
+	} else if !isReportedByHandover {
 		r.Supervisor.Log(a.String())
 	}
+
 	if a.verb != terminate && a.verb != detach {
 		ctx = waits
 	}
 	if soon := time.Now().Add(r.Interval / 10); (a.verb == drain || a.verb == evictAddons) && soon.Before(r.due) {
 		r.due = soon // a drain evicts what the next observation allows
 	}
+
 	r.history.beginAction(a, time.Now())
 	go func() { r.results <- result{a, r.performAction(ctx, a)} }()
 	return nil
@@ -341,6 +359,7 @@ func (r *Roll) unlessUnanswered(ctx context.Context, a action, err error) error 
 	if !retry.IsUnanswered(err) || ctx.Err() != nil || h.unanswered == maxUnanswered {
 		return err
 	}
+
 	h.unanswered++
 	if a.verb == launchSuccessor { // the earlier successor may be gone
 		delete(h.done, launchSuccessor)
@@ -355,9 +374,11 @@ func (r *Roll) finishReplacements(ctx context.Context, v *view, finished []*repl
 		done[n] = f.Replacement
 		r.timer.add(f.began, v.Time)
 	}
+
 	if err := r.Supervisor.Finish(ctx, done, r.timer.progress(v)); err != nil {
 		return err
 	}
+
 	for _, f := range finished {
 		r.history.finishReplacement(f, time.Now())
 	}

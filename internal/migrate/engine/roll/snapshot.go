@@ -33,10 +33,13 @@ type Snapshot struct {
 // withoutSuccessor leaves out the instance that a [Handover] has launched, for as long as the old one is there. It is no node, and
 // cannot become one.
 func (s Snapshot) withoutSuccessor() Snapshot {
+	isOldNode := func(i Instance) bool { return i.Outdated && i.Node != nil }
+	isSuccessor := func(i Instance) bool { return !i.Outdated && i.Node == nil }
+
 	s.Groups = slices.Clone(s.Groups)
 	for n, g := range s.Groups {
-		if g.ControlPlane && slices.ContainsFunc(g.Instances, func(i Instance) bool { return i.Outdated && i.Node != nil }) {
-			s.Groups[n].Instances = slices.DeleteFunc(slices.Clone(g.Instances), func(i Instance) bool { return !i.Outdated && i.Node == nil })
+		if g.ControlPlane && slices.ContainsFunc(g.Instances, isOldNode) {
+			s.Groups[n].Instances = slices.DeleteFunc(slices.Clone(g.Instances), isSuccessor)
 		}
 	}
 	return s

@@ -77,9 +77,11 @@ func (v *view) nodeBlockers() []Failure {
 	failures := v.etcdFailures()
 	for _, g := range v.groups {
 		// The roll is the cause of as many missing instances as it has unfinished replacements.
-		if (g.ControlPlane || v.hasWork(g)) && g.MissingCount() > g.unfinishedReplacementCount() {
+		isRelevant := g.ControlPlane || v.hasWork(g)
+		if isRelevant && g.MissingCount() > g.unfinishedReplacementCount() {
 			failures = append(failures, g.tooFewInstancesFailure())
 		}
+
 		for _, i := range v.relevantInstances(g) {
 			if i.status == failing || i.status == joining && !g.rolled {
 				failures = append(failures, v.whyUnavailable(i))
@@ -92,13 +94,17 @@ func (v *view) nodeBlockers() []Failure {
 // relevantInstances returns the instances of a group whose failures concern the roll. In a finished group, these are
 // the ones that the run has launched: an error in the new launch template may show late.
 func (v *view) relevantInstances(g *groupView) []*instanceView {
-	switch {
-	case g.ControlPlane || v.hasWork(g):
+	if g.ControlPlane || v.hasWork(g) {
 		return g.instances
-	case g.rolled:
-		return slices.DeleteFunc(slices.Clone(g.instances), func(i *instanceView) bool { return i.Outdated || !v.Journal.launchedByRun(i.ID) })
 	}
-	return nil
+
+	var launched []*instanceView
+	for _, i := range g.instances {
+		if g.rolled && !i.Outdated && v.Journal.launchedByRun(i.ID) {
+			launched = append(launched, i)
+		}
+	}
+	return launched
 }
 
 // controlPlaneFailures returns why the control plane is not healthy enough for an instance, which may be a worker, to
@@ -112,6 +118,7 @@ func (v *view) controlPlaneFailures(without string) []Failure {
 		if g.MissingCount() > 0 {
 			failures = append(failures, g.tooFewInstancesFailure())
 		}
+
 		for _, i := range g.instances {
 			if i.ID != without && i.status != available {
 				failures = append(failures, v.whyUnavailable(i))
@@ -128,12 +135,16 @@ func (v *view) pendingFailures(blockers []Failure) []Failure {
 		if !v.hasWork(g) && !g.ControlPlane {
 			continue
 		}
+
 		if g.MissingCount() > 0 && g.MissingCount() <= g.unfinishedReplacementCount() {
 			failures = append(failures, g.tooFewInstancesFailure())
 		}
+
 		for _, i := range g.instances {
-			booting, lingering := i.status == joining && !i.isHealthy(), i.status == terminated && i.running == ""
-			if g.rolled && (booting || lingering || i.status == disposable || i.status == interrupted) {
+			booting := i.status == joining && !i.isHealthy()
+			lingering := i.status == terminated && i.running == ""
+			ending := i.status == disposable || i.status == interrupted
+			if g.rolled && (booting || lingering || ending) {
 				failures = append(failures, v.whyUnavailable(i))
 			}
 		}
@@ -171,12 +182,14 @@ func (v *view) minReadyEnds(latest time.Time) time.Time {
 			latest = end
 		}
 	}
+
 	for _, g := range v.groups {
 		for _, i := range g.instances {
 			consider(i.healthySince)
 		}
 	}
 	consider(v.history.failed)
+
 	return latest
 }
 
@@ -204,13 +217,15 @@ func (v *view) describeFailures(failures []Failure) string {
 	if len(failures) == 0 {
 		return ""
 	}
+
 	failures = slices.Clone(failures)
 	slices.SortStableFunc(failures, func(a, b Failure) int { return cmp.Compare(a.depth(), b.depth()) })
 	failures = slices.Concat(v.Causes, v.stalledRollouts(), failures)
 
 	lines := make([]string, len(failures))
 	for n, f := range failures {
-		if lines[n] = f.String(); v.Journal.FailedBefore[f.Subject] {
+		lines[n] = f.String()
+		if v.Journal.FailedBefore[f.Subject] {
 			lines[n] += " (it was failing before the migration began)"
 		}
 	}
@@ -222,10 +237,13 @@ func (v *view) describeFailures(failures []Failure) string {
 func (v *view) canWorkersJoin() (can, known bool) {
 	for _, g := range v.groups {
 		for _, i := range v.relevantInstances(g) {
-			if g.ControlPlane || i.Outdated || i.Stopped || !v.Journal.launchedByRun(i.ID) {
+			isNewWorker := !g.ControlPlane && !i.Outdated && v.Journal.launchedByRun(i.ID)
+			if !isNewWorker || i.Stopped {
 				continue
 			}
-			if !i.wasAvailable && v.Time.Sub(i.failingSince) >= v.JoinTimeout/2 && !i.isHealthy() {
+
+			hasNeverWorked := !i.wasAvailable && !i.isHealthy()
+			if hasNeverWorked && v.Time.Sub(i.failingSince) >= v.JoinTimeout/2 {
 				return false, true
 			}
 			can = can || i.wasUnhealthy && i.status == available

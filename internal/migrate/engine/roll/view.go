@@ -111,8 +111,12 @@ func newView(s Snapshot, h *history, o Options) *view {
 	v := &view{Snapshot: s, Options: o, history: h}
 	byName := make(map[string]*groupView, len(s.Groups))
 	present := map[string]bool{}
+
 	for _, g := range s.Groups {
 		gv := &groupView{Group: g, rolled: g.ControlPlane == o.ControlPlane}
+		v.groups = append(v.groups, gv)
+		byName[g.Name] = gv
+
 		for _, i := range g.Instances {
 			iv := &instanceView{Instance: i, instanceHistory: h.instances[i.ID]}
 			v.knowsNodes = v.knowsNodes || i.Node != nil
@@ -125,27 +129,33 @@ func newView(s Snapshot, h *history, o Options) *view {
 				gv.warm = append(gv.warm, iv)
 			}
 		}
-		v.groups, byName[g.Name] = append(v.groups, gv), gv
 	}
+
 	for _, r := range h.replacements {
 		if g := byName[r.Group]; g != nil && !present[r.ID] {
 			g.gone = append(g.gone, r)
 		}
 	}
+
 	v.resolveLimits()
 	return v
 }
 
 func (v *view) statusOf(g *groupView, i *instanceView) status {
 	ours := g.rolled && i.Outdated
+	isDraining := i.hasBegun(drain) || i.Node != nil && i.Node.Draining
+	leavesTraffic := i.hasBegun(deregister) && !i.isDetached()
+	isBrokenMember := g.ControlPlane && !i.isHealthy()
+	isRolledBack := v.Rollback && v.Journal.launchedByRun(i.ID)
+
 	switch {
 	case ours && i.hasBegun(terminate):
 		return terminated
-	case ours && (i.hasBegun(drain) || i.hasBegun(deregister) && !i.isDetached() || i.Node != nil && i.Node.Draining):
+	case ours && (isDraining || leavesTraffic):
 		return leaving
 	case ours && i.Node == nil && v.Journal.Terminating[i.ID]:
 		return leaving
-	case ours && g.ControlPlane && !i.isHealthy() && v.history.findReplacement(i.ID) != nil:
+	case ours && isBrokenMember && v.history.findReplacement(i.ID) != nil:
 		return leaving // an earlier process has deregistered it, which fails validation
 	case i.isInterrupted():
 		return interrupted
@@ -153,13 +163,14 @@ func (v *view) statusOf(g *groupView, i *instanceView) status {
 		return available
 	case ours && i.Stopped:
 		return disposable
-	case ours && v.Rollback && v.Journal.launchedByRun(i.ID) && v.isBroken(g, i):
+	case ours && isRolledBack && v.isBroken(g, i):
 		return disposable
 	case v.mayBeBooting(i):
 		return joining
 	case ours && v.Journal.launchedByRun(i.ID) && !i.registered:
 		return disposable // an instance of the old launch template may be unable to boot after the update
 	}
+
 	return failing
 }
 
@@ -179,12 +190,14 @@ func (v *view) isBroken(g *groupView, i *instanceView) bool {
 	case i.Node.Restarting:
 		return v.Time.Sub(i.failingSince) >= v.JoinTimeout/2
 	}
+
 	return v.Time.Sub(i.failingSince) >= min(brokenAfter, v.JoinTimeout/2)
 }
 
 // mayBeBooting reports whether a recently launched instance has never been available, and still has time to join.
 func (v *view) mayBeBooting(i *instanceView) bool {
-	return i.fresh && !i.wasAvailable && (!i.Outdated || v.Journal.launchedByRun(i.ID)) && !i.isOverdue(v.Time, v.Options)
+	isNew := i.fresh && (!i.Outdated || v.Journal.launchedByRun(i.ID))
+	return isNew && !i.wasAvailable && !i.isOverdue(v.Time, v.Options)
 }
 
 // resolveLimits sets the budgets and the total. Control-plane nodes go one at a time and without surge: each is a member
@@ -197,11 +210,15 @@ func (v *view) resolveLimits() {
 		}
 	}
 	limits := limit.Resolve(v.MaxAway, workers)
-	if v.total = limits.Total; v.ControlPlane {
+
+	v.total = limits.Total
+	if v.ControlPlane {
 		v.total = 1
 	}
+
 	for _, g := range v.groups {
-		if g.budget = limits.Groups[g.Name]; g.ControlPlane {
+		g.budget = limits.Groups[g.Name]
+		if g.ControlPlane {
 			g.budget = limit.Budget{Unavailable: 1}
 		}
 	}
@@ -209,7 +226,8 @@ func (v *view) resolveLimits() {
 
 // needsHandover reports whether an instance is replaced by a [Handover]. A broken node in a rollback is not: it could not watch its successor.
 func (v *view) needsHandover(i *instanceView) bool {
-	return v.successorFirst && i.Outdated && (i.hasBegun(launchSuccessor) || i.Node != nil && (i.isHealthy() || !v.Rollback))
+	canWatch := i.Node != nil && (i.isHealthy() || !v.Rollback)
+	return v.successorFirst && i.Outdated && (i.hasBegun(launchSuccessor) || canWatch)
 }
 
 // isHandingOver reports whether an instance that needs a [Handover] has been drained, at least of all but its add-ons.
@@ -245,5 +263,6 @@ func (v *view) hasWork(g *groupView) bool {
 
 // needsMoreReplacements reports whether a group has outdated nodes to replace. A canary needs only one new node.
 func (v *view) needsMoreReplacements(g *groupView) bool {
-	return g.rolled && g.outdatedInstanceCount() > 0 && (!v.Canary || g.availableNewNodeCount() == 0)
+	hasItsCanary := v.Canary && g.availableNewNodeCount() > 0
+	return g.rolled && g.outdatedInstanceCount() > 0 && !hasItsCanary
 }

@@ -27,6 +27,7 @@ func (r *Roll) reportWait(what string, until time.Time) {
 	if r.Watcher == nil || what == "" && r.wait.What == "" {
 		return
 	}
+
 	if r.wait.What == "" {
 		r.wait.Since = time.Now()
 	}
@@ -39,18 +40,26 @@ func (v *view) deadline() (first time.Time) {
 	if !v.history.hasRunningActions() {
 		first = v.history.progressed.Add(v.JoinTimeout + v.MinReady)
 	}
-	for _, a := range v.Absences {
-		if !a.Until.IsZero() && (first.IsZero() || a.Until.Before(first)) {
-			first = a.Until
+	consider := func(due time.Time) {
+		if first.IsZero() || due.Before(first) {
+			first = due
 		}
 	}
+
+	for _, a := range v.Absences {
+		if !a.Until.IsZero() {
+			consider(a.Until)
+		}
+	}
+
 	for _, g := range v.groups {
 		for _, i := range v.relevantInstances(g) {
-			fails := (i.status == joining || i.status == failing) && i.healthySince.IsZero() && !i.failingSince.IsZero()
-			if due := i.failingSince.Add(v.JoinTimeout); fails && (first.IsZero() || due.Before(first)) {
-				first = due
+			isAwaited := i.status == joining || i.status == failing
+			if isAwaited && i.healthySince.IsZero() && !i.failingSince.IsZero() {
+				consider(i.failingSince.Add(v.JoinTimeout))
 			}
 		}
 	}
+
 	return first
 }
