@@ -225,6 +225,7 @@ func (r *Roll) startAction(ctx, waits context.Context, a action) error {
 			return r.unlessUnanswered(ctx, a, err)
 		}
 	}
+
 	if a.verb == launchSuccessor { // an earlier one has waited for too long, or for an unknown time
 		if err := r.Handover.Settle(ctx); err != nil {
 			return r.unlessUnanswered(ctx, a, err)
