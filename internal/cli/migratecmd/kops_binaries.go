@@ -123,7 +123,8 @@ func sameRelease(a, b string) bool {
 }
 
 func (o *reconcileOptions) agreeToDownload(ctx context.Context, s console.Streams, cache download.Cache, missing []wantedKops) (bool, error) {
-	if o.downloads.allowed || !question.CanAsk(s) || !o.short || cache.Dir == "" { // muster reconcile never asks
+	asks := o.short && question.CanAsk(s) // muster reconcile never does
+	if o.downloads.allowed || !asks || cache.Dir == "" {
 		return o.downloads.allowed, nil
 	}
 	from, err := url.Parse(cache.Mirror)
@@ -168,9 +169,11 @@ func runsKops(p plan.Problem) bool { return p.Via != plan.Lab && p.To != cluster
 func (o *reconcileOptions) findKopsForRollback(ctx context.Context, s console.Streams, q runner.Request) error {
 	file := q.History.Plan
 	updated := slices.ContainsFunc(q.StepsToUndo(), func(s plan.Planned) bool {
-		return s.ID.Updates() != "" || s.ID.CreatesLoadBalancer() && file.Problem.ReplacesClassic()
+		replacesClassic := s.ID.CreatesLoadBalancer() && file.Problem.ReplacesClassic()
+		return s.ID.Updates() != "" || replacesClassic
 	})
-	if !updated || !runsKops(file.Problem) || file.KopsVersion() == "" {
+	needsOldKops := updated && runsKops(file.Problem)
+	if !needsOldKops || file.KopsVersion() == "" {
 		return nil
 	}
 	_, err := o.findKops(ctx, s, readLocalFlags(file), kopsToRollBack(file.KopsVersion())) // the executor reports a missing one

@@ -108,7 +108,10 @@ func (m *migration) parse(args []string) error {
 }
 
 // mayChange reports whether the command may change the cluster: with --yes, or after an answer.
-func (m *migration) mayChange() bool { return m.yes || !m.dryRun && question.CanAsk(m.s) }
+func (m *migration) mayChange() bool {
+	asks := !m.dryRun && question.CanAsk(m.s)
+	return m.yes || asks
+}
 
 // next continues the cluster's run, or starts one if none is unfinished.
 func (m *migration) next(ctx context.Context) error {
@@ -130,8 +133,10 @@ func (m *migration) next(ctx context.Context) error {
 
 	record, over := at.record, at.status.Over
 	isNamed := m.onlyRun == record.ID
+	endedUnmigrated := over != "" && !hasMigratedToNone(&record)
+
 	switch {
-	case isNamed && over != "" && !hasMigratedToNone(&record):
+	case isNamed && endedUnmigrated:
 		return console.Refusef("run %s %s, and nothing was changed; to plan a new migration: %s", m.onlyRun, reconcile.DescribeOver(over), m.again())
 	case over != "":
 		return m.start(ctx, &record, runs)

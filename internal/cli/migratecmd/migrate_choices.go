@@ -50,9 +50,12 @@ func (m *migration) makeChoices(ctx context.Context, seen *observe.Cluster, v ve
 	if err := m.chooseTool(ctx, seen); err != nil {
 		return false, err
 	}
-	if slices.ContainsFunc(v.Blockers, func(f audit.Finding) bool { return f.ID == audit.NoLoadBalancer }) && question.CanAsk(m.s) {
+
+	lacksBalancer := slices.ContainsFunc(v.Blockers, func(f audit.Finding) bool { return f.ID == audit.NoLoadBalancer })
+	if lacksBalancer && question.CanAsk(m.s) {
 		fmt.Fprintf(m.s.Err, "The API has no load balancer, which DNS mode None needs. A new one, of type %s, costs money, and kubeconfigs have to be exported again.\n", seen.Spec.NewBalancerType())
-		switch agreed, err := question.Confirm(ctx, m.s, "Add one to the plan?"); {
+		agreed, err := question.Confirm(ctx, m.s, "Add one to the plan?")
+		switch {
 		case err != nil:
 			return false, err
 		case agreed:
@@ -71,8 +74,9 @@ func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error
 	if err != nil {
 		return err
 	}
-	switch sign := cloud.SignOfTerraform(seen.Spec, seen.Cloud); {
-	case ask.Via != "":
+	sign := cloud.SignOfTerraform(seen.Spec, seen.Cloud)
+	switch {
+	case ask.Via != "": // the flag has settled it
 	case cmp.Or(m.flags.TargetDir, m.flags.Terraform.Binary) != "":
 		m.answers.via = plan.Terraform
 		return nil
@@ -88,7 +92,9 @@ func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error
 		}
 		m.answers.via = plan.Executor(tool)
 	}
-	if cmp.Or(ask.Via, m.answers.via) != plan.Terraform || m.flags.TargetDir != "" || !question.CanAsk(m.s) {
+
+	lacksWorkspace := cmp.Or(ask.Via, m.answers.via) == plan.Terraform && m.flags.TargetDir == ""
+	if !lacksWorkspace || !question.CanAsk(m.s) {
 		return nil
 	}
 	return m.chooseWorkspace(ctx, seen.Spec.Cloud)
@@ -117,7 +123,8 @@ func (m *migration) chooseWorkspace(ctx context.Context, c cluster.Cloud) error 
 		if _, err := exec.LookPath(binary); err != nil {
 			continue
 		}
-		switch agreed, err := question.Confirm(ctx, m.s, "Shall Muster run "+binary+" there? Otherwise it prints the commands."); {
+		agreed, err := question.Confirm(ctx, m.s, "Shall Muster run "+binary+" there? Otherwise it prints the commands.")
+		switch {
 		case err != nil:
 			return err
 		case agreed:

@@ -66,7 +66,8 @@ func (m *migration) describeUpgrade(v verdict.Verdict, viaTerraform bool) (readi
 	}
 	tasks = []task{newTask(fmt.Sprintf("Read what kOps %s changes. Its update replaces the nodes again:", r.Release), m.Shell().Muster("audit cluster").Add("--ready-for %s", r.Release))}
 	spec := v.Input.Manifest.Spec
-	switch t := spec.WithOverrides(m.reader().WithKops("")); {
+	t := spec.WithOverrides(m.reader().WithKops(""))
+	switch {
 	case viaTerraform || v.Input.Spec.Terraform:
 		tasks = append(tasks, newTask(fmt.Sprintf("Generate the Terraform with kOps %s, and apply it as usual, the control plane before the workers.", r.Release)))
 	case t.LifecycleOverrides != "":

@@ -35,7 +35,9 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 	file := h.Plan
 	isAnother := m.onlyRun != "" && m.onlyRun != runstate.RunID(file)
 	mayBeRetry := m.yes && m.undone != "" && m.onlyRun == "" // a pipeline must not undo a rollback by repeating its command
-	onlyShows := !m.mayChange() || len(missing) > 0 || isAnother || mayBeRetry
+	cannotStart := len(missing) > 0 || isAnother || mayBeRetry
+	onlyShows := !m.mayChange() || cannotStart
+
 	r, err := m.open(runner.Request{History: h, Direction: journal.Forward, DryRun: onlyShows, Verdict: &v})
 	if err != nil {
 		return err

@@ -32,14 +32,16 @@ var errAnswered = errors.New("the blockers have answers")
 // edits go into a draft of the state store, which the run commits once the operator has confirmed it.
 func (m *migration) askOrRefuse(ctx context.Context, v verdict.Verdict) error {
 	questions := v.Questions()
-	if len(questions) == 0 || m.yes || !m.mayChange() {
+	asks := m.mayChange() && !m.yes
+	if len(questions) == 0 || !asks {
 		return m.refuse(v)
 	}
 	fmt.Fprintf(m.s.Err, "\nMuster has %s about what the migration would change. Nothing is changed until you confirm the plan.\n", humanize.Count(len(questions), "question"))
 	var kept []change.Question
 	for i, q := range questions {
 		fmt.Fprintf(m.s.Err, "\nQUESTION %d OF %d\n", i+1, len(questions))
-		switch answer, err := question.Choose(ctx, m.s, "What shall Muster do?", printQuestion(m.s.Err, m.s.Width(), q)...); {
+		answer, err := question.Choose(ctx, m.s, "What shall Muster do?", printQuestion(m.s.Err, m.s.Width(), q)...)
+		switch {
 		case err != nil:
 			return err
 		case answer == stopAnswer:
@@ -75,7 +77,8 @@ func (m *migration) keep(ctx context.Context, v verdict.Verdict, questions []cha
 	if err != nil {
 		return fmt.Errorf("edit a copy of the spec: %w; nothing was changed", err)
 	}
-	if m.store = edited; overrides == "" {
+	m.store = edited
+	if overrides == "" {
 		return nil
 	}
 	m.answers.overrides = kops.MergeOverrides(m.answers.overrides, overrides)
@@ -98,7 +101,8 @@ func printQuestion(w io.Writer, width int, q change.Question) (answers []string)
 		console.PrintAdvice(w, width, strings.Repeat(" ", len(changeAnswer)), remark+".")
 	}
 	fmt.Fprintln(w)
-	switch edit := q.DescribeEdit(); {
+	edit := q.DescribeEdit()
+	switch {
 	case edit != "" && len(q.Unfixed) > 0:
 		offer(keepAnswer, fmt.Sprintf("Keep what can be kept, and let the update undo %s. Muster saves the object first. %s",
 			humanize.Count(len(q.Unfixed), "other edit"), edit))

@@ -112,7 +112,9 @@ func (m *migration) findKopsToResume(ctx context.Context, h runner.History) erro
 		return err
 	}
 	wanted := []wantedKops{kopsToMigrate(file.Problem.Release(), seen.Version)}
-	if noRollback := file.Headline().NoRollback; file.KopsVersion() != "" && (noRollback == 0 || h.Status.Reached < noRollback) {
+	noRollback := file.Headline().NoRollback
+	canRollBack := noRollback == 0 || h.Status.Reached < noRollback
+	if canRollBack && file.KopsVersion() != "" {
 		wanted = append(wanted, kopsToRollBack(file.KopsVersion()))
 	}
 	missing, err := m.findKops(ctx, m.s, readLocalFlags(file), wanted...)
@@ -137,7 +139,8 @@ func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
 	needsAnswer := !m.yes || approves || h.Status.Control.Paused != nil
 	asks := needsAnswer && question.CanAsk(m.s)
 	if asks {
-		switch answer, err := m.askToContinue(ctx, view, approves); {
+		answer, err := m.askToContinue(ctx, view, approves)
+		switch {
 		case err != nil:
 			return err
 		case answer == question.Rollback:
@@ -188,7 +191,9 @@ func (m *migration) askToContinue(ctx context.Context, view statusView, approves
 	if err == nil && answer != question.Later {
 		err = awaitLoginIfEnded(ctx, m.s, true) // the question may have been open for days
 	}
-	if err != nil || answer != question.Yes || !approves {
+
+	isApproval := approves && answer == question.Yes
+	if err != nil || !isApproval {
 		return answer, err
 	}
 	if agreed, err := question.DespiteMissingBackup(ctx, m.s, view.at.store, view.at.record.Plan, step); !agreed {
@@ -207,7 +212,8 @@ func (m *migration) proceed(ctx context.Context, r openRun, consent runner.Conse
 
 	asks := result.Prompt != nil && cfg.EndForApproval
 	migrated := result.Ended == runstate.EndedDone && cfg.Plan.Problem.To == cluster.None
-	if err != nil || !asks && !migrated {
+	hasMoreToShow := asks || migrated
+	if err != nil || !hasMoreToShow {
 		return m.finish(ctx, m.s, r, result, err)
 	}
 	at, err := m.readRunState(ctx, m.s)

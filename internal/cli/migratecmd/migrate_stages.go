@@ -73,8 +73,12 @@ func (s stage) minutes() (n int) {
 // is nothing, it offers the direct way.
 func (m *migration) printWayToNextKops(ctx context.Context, w io.Writer, seen *observe.Cluster, v verdict.Verdict) {
 	const next = kops.FirstReleaseWithoutGossip
-	switch needs := v.Report.NeededForNextKops(); {
-	case v.Problem.IsDirect():
+	if v.Problem.IsDirect() {
+		return
+	}
+
+	needs := v.Report.NeededForNextKops()
+	switch {
 	case len(needs) > 0:
 		fmt.Fprintf(w, "\nALSO NEEDED FOR kOps %s\n", next)
 		for _, text := range needs {

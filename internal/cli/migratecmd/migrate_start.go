@@ -41,12 +41,15 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 	if err == nil && v.IsUnknown() && v.ExportLacksKops {
 		v, err = m.checkWithDownloadedKops(ctx, seen, v)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+
+	hasNothingLeft := len(v.Plan.Steps) == 0 || hasMigratedToNone(last)
+	switch {
 	case v.IsUnknown(): // no answer would help
 		return m.refuse(v)
-	case !v.Report.NeedsMigration && (len(v.Plan.Steps) == 0 || hasMigratedToNone(last)):
+	case !v.Report.NeedsMigration && hasNothingLeft:
 		m.printDone(ctx, v, last)
 		return m.checkReachedKops(last, seen.Version)
 	}
@@ -63,7 +66,8 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 	// Audit again if the plan has changed, or so that the advice, also that of kOps's previews, names the kOps that was just found.
 	adviceLacksKops := m.flags.KopsBefore != "" && v.Report.MissingKops != ""
 	if chosen || adviceLacksKops {
-		if v, err = m.check(ctx, seen); err != nil {
+		v, err = m.check(ctx, seen)
+		if err != nil {
 			return err
 		}
 	}
@@ -71,10 +75,12 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 		if err := m.proposeOrAsk(ctx, seen, v, runs, missing); !errors.Is(err, errAnswered) {
 			return err
 		}
-		if seen, err = m.observeWithAnswers(ctx); err != nil {
+		seen, err = m.observeWithAnswers(ctx)
+		if err != nil {
 			return err
 		}
-		if v, err = m.check(ctx, seen); err != nil {
+		v, err = m.check(ctx, seen)
+		if err != nil {
 			return err
 		}
 	}
@@ -130,7 +136,9 @@ func (m *migration) mentionRollback(last *runstate.Record) {
 // checkReachedKops returns an error if --to-kops asks for a later kOps than the finished run has left the cluster with.
 func (m *migration) checkReachedKops(last *runstate.Record, version string) error {
 	ask, _ := m.planOptions() // parse has checked them
-	if has, err := kops.ParseAnyRelease(version); err == nil && hasMigratedToNone(last) && has < ask.ToKops {
+	has, err := kops.ParseAnyRelease(version)
+	isEarlier := err == nil && has < ask.ToKops
+	if isEarlier && hasMigratedToNone(last) {
 		return console.Usagef("--%s %s, but run %s has migrated the cluster with kOps %s; upgrade it with kOps itself, as shown above", cmdflags.ToKopsFlag, ask.ToKops, last.ID, has)
 	}
 	return nil
@@ -139,7 +147,8 @@ func (m *migration) checkReachedKops(last *runstate.Record, version string) erro
 // kopsToStart returns the binaries that the migration of a cluster needs, which kOps last has updated. A cluster that is too old
 // needs none yet.
 func kopsToStart(with kops.Release, last string) []wantedKops {
-	switch release, err := kops.ParseAnyRelease(last); {
+	release, err := kops.ParseAnyRelease(last)
+	switch {
 	case err != nil:
 		return []wantedKops{kopsToMigrate(with, last)}
 	case release.TooOld():
@@ -155,13 +164,15 @@ func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict
 	if m.flags.KopsBefore == "" {
 		o.FindKops = verdict.InstalledKops(ctx)
 	}
-	if o.Ask, err = m.planOptions(); err != nil {
+	o.Ask, err = m.planOptions()
+	if err != nil {
 		return v, err
 	}
 
 	wait := m.s.BeginWait("Auditing the cluster, and planning its migration")
 	defer wait.End()
-	if v, err = verdict.Of(ctx, seen, o); err == nil && v.IsUsageError() {
+	v, err = verdict.Of(ctx, seen, o)
+	if err == nil && v.IsUsageError() {
 		err = console.UsageError{Err: v.PlanErr}
 	}
 	return v, err
@@ -182,7 +193,7 @@ func (m *migration) refuse(v verdict.Verdict) error {
 	findings.WarnOfOtherSubjects(m.s.Err, m.accepted, v.Report.Findings)
 	findings.PrintBlockers(m.s.Out, m.s.Width(), v.Report)
 	switch {
-	case len(v.Blockers) > 0:
+	case len(v.Blockers) > 0: // which the rest of the function explains
 	case v.Report.ByHand:
 		return console.Refusef("%s", v.Problem.WhyManual())
 	case v.Report.Run != nil: // since this command began

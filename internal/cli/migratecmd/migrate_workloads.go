@@ -19,7 +19,10 @@ import (
 
 // asksAboutWorkloads reports whether a run has stopped for workloads, and its operator can say how it goes on.
 func (o *reconcileOptions) asksAboutWorkloads(s console.Streams, r reconcile.Result, err error) bool {
-	return err == nil && r.Stop.Cause == runstate.CauseWorkload && len(r.Stop.Workloads) > 0 && question.CanAsk(s) && !o.yes
+	stoppedForWorkloads := r.Stop.Cause == runstate.CauseWorkload && len(r.Stop.Workloads) > 0
+	asks := question.CanAsk(s) && !o.yes
+
+	return err == nil && stoppedForWorkloads && asks
 }
 
 // askAndMigrateOn asks about the workloads that have stopped a migration, and continues it.

@@ -23,7 +23,8 @@ func NewApprove(s console.Streams) *cobra.Command {
 	var cmd *cobra.Command
 	cmd = newControlCommand(s, "approve [NAME] [--step N] [--withdraw]", "Approve the step that a run waits at, or withdraw an approval",
 		func(ctx context.Context, at runState, w runstate.Request) (string, error) {
-			switch named := cmd.Flags().Changed("step"); {
+			named := cmd.Flags().Changed("step")
+			switch {
 			case !named && withdraw:
 				return at.withdraw(ctx, at.status.NotStarted())
 			case !named:

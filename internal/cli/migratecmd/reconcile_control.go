@@ -94,7 +94,8 @@ const readingTheStore = "Reading the state store"
 func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out runState, err error) {
 	defer s.BeginWait(readingTheStore).End()
 
-	if out.store, err = f.Open(ctx, s); err != nil {
+	out.store, err = f.Open(ctx, s)
+	if err != nil {
 		return out, err
 	}
 	// The lock comes first: once it is seen free, the journal has how its owner ended.
@@ -104,17 +105,22 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 	if err != nil {
 		return out, err
 	}
-	if out.record, err = f.Current(ctx, out.store); err != nil {
+	out.record, err = f.Current(ctx, out.store)
+	if err != nil {
 		return out, err
 	}
 	local := readLocalFlags(out.record.Plan).flags
 	f.installedKops = verdict.NamedOrInstalledKops(ctx, runner.BackendsOf(ctx).Kops, f.State, slices.Concat(local[kopsFlag].Values, local[kopsBeforeFlag].Values)...)
 	f.omitsYes = question.CanAsk(s)
 	out.hints = f.commands()
-	if out.status, err = out.record.Status(l); err != nil {
+	out.status, err = out.record.Status(l)
+	if err != nil {
 		return out, err
 	}
-	if st := out.status; st.Over == "" && st.Pass.Direction == journal.Forward && !l.Alive(time.Now()) {
+
+	st := out.status
+	isUnfinishedMigration := st.Over == "" && st.Pass.Direction == journal.Forward
+	if isUnfinishedMigration && !l.Alive(time.Now()) {
 		out.unsafe, _ = errors.AsType[*plan.FileError](out.record.Plan.Resumable(ctx, "plan "+st.Run, f.Shell(), st.Pass.Done))
 	}
 	runs, err := runner.CountRuns(ctx, out.store, f.Name)
@@ -173,7 +179,9 @@ func newControlCommand(s console.Streams, use, short string, action func(ctx con
 				message += "; but the run cannot be resumed; see: " + at.hints.Status().String()
 			case !at.status.Lock.Held(time.Now()):
 				message += "; no process is running the plan now"
-				if next, err := f.readRunState(ctx, s); err == nil && next.status.Control.Paused == nil && !next.status.IsAwaitingApproval() {
+				next, err := f.readRunState(ctx, s)
+				waits := next.status.Control.Paused != nil || next.status.IsAwaitingApproval()
+				if err == nil && !waits {
 					message += "; continue with: " + f.resumeCommand(next.status.Pass.Direction).String()
 				}
 			case at.status.Lock.OwnerGone():
@@ -256,10 +264,13 @@ process that still runs notices the loss before its next action, and stops.
 			defer cancel()
 			key := runstate.LockKey(f.Name)
 			is, err := lock.Inspect(ctx, st, key)
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
-			case !is.Held(time.Now()) && !(force && is.Abandoned(time.Now())):
+			}
+
+			removesAbandoned := force && is.Abandoned(time.Now())
+			switch {
+			case !is.Held(time.Now()) && !removesAbandoned:
 				_, err = fmt.Fprintf(s.Out, "%s is not locked\n", f.Name)
 				return err
 			case !force:

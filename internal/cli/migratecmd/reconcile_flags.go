@@ -107,12 +107,13 @@ func (m *flagMemory) restore(w io.Writer, h history, d journal.Direction) error 
 		if i := slices.IndexFunc(from.Flags, func(r journal.Flag) bool { return r.Name == f.flag.Name }); i >= 0 {
 			saved = from.Flags[i]
 		}
-		switch values := f.trustedValues(saved, h); {
+		values := f.trustedValues(saved, h)
+		switch {
 		case len(values) > 0 && f.isMissingFile(values[0]):
 			console.Warnf(w, "the run had --%s %s, which no longer exists; using the default", f.flag.Name, console.Cell(values[0]))
 		case len(values) > 0:
 			f.restoreTo(values)
-		case saved.Name == "":
+		case saved.Name == "": // the run did not have the flag
 		case f.hasLocalDefault():
 			console.Warnf(w, "the run had %s, but not on this machine; using the default", formatFlag(f.flag, saved.Values))
 		default:
@@ -200,7 +201,8 @@ func (m *flagMemory) save(local localFlags) (all []journal.Flag) {
 		}
 		all = append(all, saved)
 	}
-	if m.unsaved = local.update(own) != nil; m.unsaved && len(m.named(commandFlag).values) > 0 {
+	m.unsaved = local.update(own) != nil
+	if m.unsaved && len(m.named(commandFlag).values) > 0 {
 		m.named(commandFlag).lost = true
 	}
 	return all
@@ -235,6 +237,7 @@ func (m *flagMemory) describeRestored() string {
 	for _, f := range m.flags {
 		switch {
 		case !f.restored, f.flag.Name == contextFlag:
+			continue
 		case f.kind == commandLine:
 			names := lists.Map(f.portableValues(), func(check string) string { name, _, _ := strings.Cut(check, "="); return name })
 			all = append(all, console.Cell(fmt.Sprintf("--%s (%s, in %s)", f.flag.Name, strings.Join(names, ", "), cmp.Or(f.dir, "this directory"))))

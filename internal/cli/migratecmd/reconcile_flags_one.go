@@ -125,7 +125,8 @@ func (f *rememberedFlag) restoreTo(values []string) {
 
 // isMissingFile reports whether a value names a file that does not exist. A directory may be written later.
 func (f *rememberedFlag) isMissingFile(value string) bool {
-	if !f.isPath() || f.kind == directoryPath || !filepath.IsAbs(value) {
+	namesFile := f.isPath() && f.kind != directoryPath
+	if !namesFile || !filepath.IsAbs(value) {
 		return false
 	}
 	_, err := os.Stat(value)

@@ -32,7 +32,8 @@ const leftoversTimeout = 30 * time.Second
 
 // findGossipLeftovers looks for leftovers if a run has completed the migration of a real cluster to DNS mode None.
 func (o *reconcileOptions) findGossipLeftovers(ctx context.Context, r reconcile.Result, p plan.Problem) (l leftovers) {
-	if r.Ended != runstate.EndedDone || p.To != cluster.None || p.Via == plan.Lab {
+	hasLeftGossip := r.Ended == runstate.EndedDone && p.To == cluster.None
+	if !hasLeftGossip || p.Via == plan.Lab {
 		return l
 	}
 	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)

@@ -42,7 +42,8 @@ func (o *limitOptions) parseMaxAway() (err error) {
 	if o.value == runstate.MaxAwayFromSpec {
 		return nil
 	}
-	if o.amount, err = limit.ParseMaxAway(o.value); err != nil {
+	o.amount, err = limit.ParseMaxAway(o.value)
+	if err != nil {
 		return console.Usagef("--max-away %q: %w, or spec", o.value, err)
 	}
 	return nil

@@ -62,14 +62,18 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 			o.resumeArgs = o.resumeArgs.Add("--to %s", cfg.To)
 		}
 	}
+
+	wasInterrupted := ctx.Err() != nil && err != nil
+	hasBegun := result.Ended != "" || consent.Entries > 0
 	switch {
-	case ctx.Err() == nil || err == nil:
-	case result.Ended == "" && consent.Entries == 0:
+	case wasInterrupted && !hasBegun:
 		fmt.Fprintf(s.Err, "Interrupted before the run began. %s To start: %s\n", nothingChanged, cmp.Or(r.start, o.resumeCommand(cfg.Direction)))
-	default:
+	case wasInterrupted:
 		fmt.Fprintln(s.Err, o.describeInterrupt(result, cfg))
 	}
-	if result.KeptLock && result.Ended != runstate.EndedStopped && result.Ended != runstate.EndedInterrupted { // a stop has a row for it
+
+	hasRowForLock := result.Ended == runstate.EndedStopped || result.Ended == runstate.EndedInterrupted
+	if result.KeptLock && !hasRowForLock {
 		console.Warnf(s.Err, "%s", keptLockNotice)
 	}
 	return result, err
@@ -90,7 +94,9 @@ func (f *runFlags) resumeCommand(d journal.Direction) shell.Line {
 		command = t.Muster("migrate").Flag("--run", f.runID)
 	}
 	command = command.Add("%s", f.resumeArgs)
-	if f.omitsYes && f.short && d != journal.Abort && f.Dir == "" {
+
+	canAsk := f.short && f.Dir == "" && d != journal.Abort // muster reconcile never does
+	if canAsk && f.omitsYes {
 		return command
 	}
 	return command.Add("--yes")

@@ -44,7 +44,10 @@ type reconcileOptions struct {
 	flags *flagMemory
 }
 
-func (o *reconcileOptions) isDryRun() bool { return !o.yes && !o.asks || o.shadow }
+func (o *reconcileOptions) isDryRun() bool {
+	mayChange := o.yes || o.asks
+	return !mayChange || o.shadow
+}
 
 // addExecutorFlags adds the flags for running kops, Terraform and API probes, which a resumed run remembers.
 func (o *reconcileOptions) addExecutorFlags(cmd *cobra.Command) {
@@ -78,7 +81,8 @@ func (o *reconcileOptions) addPlanFlags(cmd *cobra.Command) {
 
 // parseSettings reads and validates the settings that the command line has.
 func (o *reconcileOptions) parseSettings(cmd *cobra.Command) (err error) {
-	if o.flags, err = newFlagMemory(cmd); err == nil {
+	o.flags, err = newFlagMemory(cmd)
+	if err == nil {
 		_, err = o.checkFlags()
 	}
 	return err

@@ -25,8 +25,9 @@ func (v statusView) addOutage(rows *runstate.Rows) {
 	}
 	*rows = append(*rows, "")
 	direction, overdue := v.at.status.Pass.Direction, v.Outage.IsOverdue(v.AsOf)
+	needsRollback := direction == journal.Forward && overdue
 	switch {
-	case v.hasLiveOwner() && (direction != journal.Forward || !overdue):
+	case v.hasLiveOwner() && !needsRollback:
 		rows.AddCommands("follow", v.at.hints.Status())
 		return
 	case v.hasLiveOwner():

@@ -73,9 +73,12 @@ func (d dryRun) stepTitle(s reconcile.PreviewStep) string {
 func (d dryRun) actionLines(s reconcile.PreviewStep) (lines []string) {
 	for _, a := range s.Actions {
 		listed := slices.Contains(s.Instances, journal.Machine{Group: a.Group, Name: a.Node})
+		isReplacement := a.Node != "" && s.ID.Replaces() != ""
+		givesReason := listed && d.Direction != journal.Forward
+
 		switch {
-		case a.What == s.Title, a.Writes != "":
-		case a.Node != "" && s.ID.Replaces() != "" && (!listed || d.Direction == journal.Forward):
+		case a.What == s.Title, a.Writes != "": // the title or the document says it
+		case isReplacement && !givesReason: // the list of instances says it
 		case a.Node != "" && !strings.Contains(a.What, a.Node):
 			lines = append(lines, a.Node+": "+a.What)
 		default:
@@ -144,7 +147,9 @@ func (d dryRun) truncateUnlessVerbose(lines []string) []string {
 func stepChecks(s reconcile.PreviewStep) (checks []reconcile.PreviewGate) {
 	for _, a := range s.Actions {
 		for _, g := range a.Gates {
-			if g.Took = 0; g.Verdict != "" && !g.Custom && !slices.Contains(checks, g) {
+			g.Took = 0 // so that repetitions are equal
+			isEvaluated := g.Verdict != ""
+			if isEvaluated && !g.Custom && !slices.Contains(checks, g) {
 				checks = append(checks, g)
 			}
 		}

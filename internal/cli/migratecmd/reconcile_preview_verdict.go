@@ -96,10 +96,13 @@ func (d dryRun) nextCommand() string {
 	case d.Direction == journal.Back:
 		return "To roll back, " + how
 	}
-	switch next := d.Steps[0]; {
+
+	next := d.Steps[0]
+	lacksApproval := next.NeedsApproval && !next.Approved
+	switch {
 	case next.Number == 1 && !next.Begun:
 		return "To start, " + how
-	case next.NeedsApproval && !next.Approved && !next.Begun:
+	case lacksApproval && !next.Begun:
 		return fmt.Sprintf("Step %d waits for approval: %s", next.Number, runstate.Commands{Target: d.cfg.Shell}.Approve(next.Number))
 	}
 	return "To resume, " + how

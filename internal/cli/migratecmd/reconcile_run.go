@@ -40,7 +40,8 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	if err != nil {
 		return err
 	}
-	if o.accepted, err = findings.ReadAccepted(ctx, s, o.accept); err != nil {
+	o.accepted, err = findings.ReadAccepted(ctx, s, o.accept)
+	if err != nil {
 		return err
 	}
 	h, err := o.readHistory(ctx, s, st)
@@ -96,18 +97,22 @@ type openRun struct {
 // openRun adds the flags that are in effect to a request, and opens it. That changes nothing. The caller closes the run.
 func (o *reconcileOptions) openRun(cmd *cobra.Command, s console.Streams, q runner.Request) (r openRun, err error) {
 	r.history = withLocalFlags(q.History)
-	if q.Gates, err = o.restoreFlags(cmd.Context(), s, r.history, q.Direction, q.DryRun); err != nil {
+	q.Gates, err = o.restoreFlags(cmd.Context(), s, r.history, q.Direction, q.DryRun)
+	if err != nil {
 		return r, err
 	}
-	if q.Lab, err = labrun.Open(o.Dir, q.History.Plan); err != nil {
+	q.Lab, err = labrun.Open(o.Dir, q.History.Plan)
+	if err != nil {
 		return r, err
 	}
-	if q.FloatingIPs, err = o.flags.list.resolve(release.Current()); err != nil {
+	q.FloatingIPs, err = o.flags.list.resolve(release.Current())
+	if err != nil {
 		return r, err
 	}
 	q.Options, q.ReplaceCredentials, q.Accepted = o.flags.Options, o.replaceCredentials, o.accepted
 	q.Owner, q.BinaryVersion, q.Shell, q.State = lock.Self(), daemon.Version(), o.Shell(), o.State
-	if q.Wait = o.wait; !cmd.Flags().Changed("wait") {
+	q.Wait = o.wait
+	if !cmd.Flags().Changed("wait") {
 		q.Wait = console.IsTerminal(s.Err)
 	}
 	if err := awaitLoginIfEnded(cmd.Context(), s, q.Wait && !q.DryRun); err != nil {
@@ -116,7 +121,8 @@ func (o *reconcileOptions) openRun(cmd *cobra.Command, s console.Streams, q runn
 
 	checks := checkReporter{o.reporter(s), s.BeginWait("Checking the cluster")}
 	defer checks.wait.End()
-	if r.Runner, err = runner.Open(cmd.Context(), q, runner.BackendsOf(cmd.Context()), checks); err != nil {
+	r.Runner, err = runner.Open(cmd.Context(), q, runner.BackendsOf(cmd.Context()), checks)
+	if err != nil {
 		return r, err
 	}
 	return r, o.flags.keepContext(r.Config().Shell.Context)

@@ -62,7 +62,8 @@ have every change.
 				return err
 			}
 			printed, err := chosen.Print(cmd.Context(), s, changes)
-			if err == nil && chosen.Format == cmdflags.AsDiff && (printed || len(changes.Pending) > 0) {
+			lackChanges := printed || len(changes.Pending) > 0
+			if err == nil && chosen.Format == cmdflags.AsDiff && lackChanges {
 				return console.Findings{Err: errors.New("the manifests lack changes of the run, which kops replace would undo")}
 			}
 			return err
@@ -133,7 +134,7 @@ func readCurrentSpec(ctx context.Context, st store.Store, name string) (specchan
 func (o *reconcileOptions) remindOfSpecChanges(w io.Writer, r reconcile.Result, cfg reconcile.Config, reached int) {
 	steps := cfg.Plan.Steps
 	switch r.Ended {
-	case runstate.EndedDone:
+	case runstate.EndedDone: // all steps count
 	case runstate.EndedRolledBack:
 		steps = steps[cfg.To:max(cfg.To, reached)]
 	case runstate.EndedAborted:

@@ -58,9 +58,11 @@ func NewStatus(s console.Streams) *cobra.Command {
 // viewStatus returns the state of a run now. During an outage that no process watches, it asks the cloud.
 func (f *runFlags) viewStatus(ctx context.Context, s console.Streams, at runState) (statusView, error) {
 	state, err := at.record.State(at.status.Lock, time.Now())
-	if err == nil && state.Outage != nil && !at.status.Lock.Alive(state.AsOf) {
+	isUnwatchedOutage := state.Outage != nil && !at.status.Lock.Alive(state.AsOf)
+	if err == nil && isUnwatchedOutage {
 		var unseen error
-		if state.Outage, unseen = runner.BackendsOf(ctx).RefreshOutage(ctx, at.store, f.Name, *state.Outage); unseen != nil {
+		state.Outage, unseen = runner.BackendsOf(ctx).RefreshOutage(ctx, at.store, f.Name, *state.Outage)
+		if unseen != nil {
 			console.Warnf(s.Err, "the control plane could not be observed: %s", humanize.Line(unseen.Error()))
 		}
 	}
@@ -128,9 +130,14 @@ func (v statusView) print(w io.Writer) {
 	fmt.Fprintf(w, "%s\n\n", joinParagraphs(v.Summary(), v.stop.String(), v.describeWorkloads()))
 	var rows runstate.Rows
 	v.addRunAndLockRows(&rows)
-	if v.Outage != nil {
+
+	prompt, hasPrompt := v.at.record.ApprovalPrompt()
+	awaitsApproval := hasPrompt && v.State == journal.StateAwaitingApproval
+
+	switch {
+	case v.Outage != nil:
 		v.addOutage(&rows)
-	} else if prompt, ok := v.at.record.ApprovalPrompt(); ok && v.State == journal.StateAwaitingApproval && v.at.unsafe == nil {
+	case awaitsApproval && v.at.unsafe == nil:
 		v.addRequests(&rows)
 		var resume shell.Line
 		if !v.hasLiveOwner() {
@@ -140,7 +147,7 @@ func (v statusView) print(w io.Writer) {
 			resume = shell.Chain(v.flags.unlockCommand(), resume)
 		}
 		rows = append(rows, prompt.Lines(v.at.hints, resume)...)
-	} else {
+	default:
 		v.addCurrentStepRows(&rows)
 		rows.Add("Your edits", runstate.AccountOf(v.at.record.Entries).Reminder(v.at.hints.Target, v.at.record.ID)...)
 		v.addRequests(&rows)
@@ -171,7 +178,8 @@ func (v statusView) resumeCommand() shell.Line {
 func (v statusView) addRunAndLockRows(rows *runstate.Rows) {
 	st, p := v.at.status, v.at.record.Plan.Problem
 	rows.Add("Run", fmt.Sprintf("%s of %s, %s", st.Run, st.Cluster, p.DescribeModes()))
-	switch owner := console.Cell(st.Lock.Owner); {
+	owner := console.Cell(st.Lock.Owner)
+	switch {
 	case v.hasLiveOwner():
 		rows.Add("Process", fmt.Sprintf("%s, which took the lock at %s", owner, v.Ago(st.Lock.Since)))
 	case v.hasStaleLock():
@@ -179,7 +187,9 @@ func (v statusView) addRunAndLockRows(rows *runstate.Rows) {
 	case !v.State.Final():
 		rows.Add("Process", "none")
 	}
-	if args := v.at.foreignArgs; !args.IsZero() && !v.State.Final() && !v.hasLiveOwner() {
+
+	canBeResumed := !v.State.Final() && !v.hasLiveOwner()
+	if args := v.at.foreignArgs; !args.IsZero() && canBeResumed {
 		rows.Add("Flags", args.String(), "not from this machine, and they choose what runs: check them, and pass them again")
 	}
 	var temporary []string
@@ -257,7 +267,9 @@ func (v statusView) addRequests(rows *runstate.Rows) {
 	if v.State.Final() {
 		return
 	}
-	if c := st.Control.Paused; c != nil && v.State != journal.StatePaused && v.State != journal.StatePausing {
+
+	showsPause := v.State == journal.StatePaused || v.State == journal.StatePausing
+	if c := st.Control.Paused; c != nil && !showsPause {
 		rows.Add("Pause", "requested "+console.Cell(c.String()))
 	}
 	if c := st.Control.Abort; c != nil && v.State != journal.StateAborting {
@@ -278,7 +290,9 @@ func (v statusView) addSuggestedCommandRows(rows *runstate.Rows) {
 	if v.State == journal.StateStopped {
 		rows.AddCommands("inspect", t.Muster("journal"))
 	}
-	if st.Control.Paused != nil && !v.State.Final() && v.at.unsafe == nil {
+
+	canGoOn := !v.State.Final() && v.at.unsafe == nil
+	if st.Control.Paused != nil && canGoOn {
 		rows.AddCommands("end pause", t.Muster("reconcile resume"))
 	}
 	switch {
@@ -323,7 +337,8 @@ func (v statusView) openActions() (lines []string) {
 	}
 	for _, e := range at.Open {
 		var action journal.IntentDetail
-		if e.Decode(&action) == nil && (e.Action != runstate.RollID || len(at.Open) == 1) {
+		isShownByReplacements := e.Action == runstate.RollID && len(at.Open) > 1
+		if e.Decode(&action) == nil && !isShownByReplacements {
 			lines = append(lines, console.Cell(action.What)+", begun at "+v.Ago(e.Time))
 		}
 	}

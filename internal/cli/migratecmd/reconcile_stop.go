@@ -187,7 +187,8 @@ func (o *reconcileOptions) inspectCommands(r reconcile.Result) []shell.Line {
 func truncateEvidence(evidence string) []string {
 	const begin, end = 4, 16
 	lines := strings.Split(strings.TrimRight(evidence, "\n"), "\n")
-	switch more := len(lines) - begin - end; {
+	more := len(lines) - begin - end
+	switch {
 	case evidence == "":
 		return nil
 	case more > 1:

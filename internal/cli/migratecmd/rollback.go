@@ -48,7 +48,9 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 			if !o.yes && !s.PrintsToTerminal() {
 				s.In = strings.NewReader("") // the operator does not see the rollback, and so cannot agree to it
 			}
-			o.asks = o.short && !o.yes && !o.dryRun && o.output != "json" && question.CanAsk(s)
+			flagsDecide := o.yes || o.dryRun || o.output == "json"
+			o.asks = o.short && !flagsDecide && question.CanAsk(s)
+
 			if !cmd.Flags().Changed("to") {
 				at, err := o.readRunState(cmd.Context(), s)
 				if err != nil {

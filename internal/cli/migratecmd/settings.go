@@ -72,7 +72,8 @@ func (x *settings) validate() error {
 		{"interval", x.Interval, true}, {"join-timeout", x.JoinTimeout, false}, {"drain-timeout", x.DrainTimeout, false}, {"apply-timeout", x.ApplyTimeout, false},
 		{"min-ready", x.MinReady, true}, {"post-drain-delay", x.PostDrainDelay, true}, {"max-api-outage", x.MaxOutage, false},
 	} {
-		if d.is < 0 || d.is == 0 && !d.zero {
+		isRefusedZero := d.is == 0 && !d.zero
+		if d.is < 0 || isRefusedZero {
 			return console.Usagef("--%s %v; want a duration such as 90s or 15m", d.flag, d.is)
 		}
 	}

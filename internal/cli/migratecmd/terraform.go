@@ -71,11 +71,13 @@ func (f *stepFlags) load(cmd *cobra.Command, s console.Streams, args []string) (
 			return in, err
 		}
 	}
-	if in.dir, err = terraform.Open(f.targetDir); err != nil {
+	in.dir, err = terraform.Open(f.targetDir)
+	if err != nil {
 		return in, console.Usagef("--target-dir: %w", err)
 	}
 	var file plan.File
-	if file, in.run, err = f.readPlan(cmd.Context(), s); err != nil {
+	file, in.run, err = f.readPlan(cmd.Context(), s)
+	if err != nil {
 		return in, err
 	}
 	if via := file.Problem.Via; via != plan.Terraform {

@@ -66,7 +66,8 @@ It prints resource addresses, and never a resource's values.
 
 func checkTerraformPlanAgainstStep(ctx context.Context, s console.Streams, in stepInput, file string) (result terraform.Result, err error) {
 	if in.step.ID == "" {
-		if in.step.ID, err = currentStep(in.run); err != nil {
+		in.step.ID, err = currentStep(in.run)
+		if err != nil {
 			return result, err
 		}
 	}
@@ -81,7 +82,8 @@ func checkTerraformPlanAgainstStep(ctx context.Context, s console.Streams, in st
 	if err != nil {
 		return result, console.Usagef("%s: %w", console.InputName(file), err)
 	}
-	if result, err = in.dir.Check(saved, in.step); err != nil {
+	result, err = in.dir.Check(saved, in.step)
+	if err != nil {
 		return result, console.UsageError{Err: err}
 	}
 	if in.run != nil && !hasBegun(*in.run, in.step.ID) {
@@ -109,7 +111,10 @@ func currentStep(run *runstate.Status) (plan.StepID, error) {
 // hasBegun reports whether a run has begun a step, or finished it.
 func hasBegun(run runstate.Status, id plan.StepID) bool {
 	at := slices.IndexFunc(run.Pass.Steps, func(s plan.Planned) bool { return s.ID == id })
-	return at >= 0 && (at < run.Pass.Done || at == run.Pass.Done && run.Begun)
+	isDone := at >= 0 && at < run.Pass.Done
+	isInProgress := at == run.Pass.Done && run.Begun
+
+	return isDone || isInProgress
 }
 
 // printCheck prints whether a saved Terraform plan is safe to apply, as text or JSON, and returns an error if not.

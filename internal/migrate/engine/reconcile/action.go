@@ -136,7 +136,8 @@ func (d *driver) perform(ctx context.Context, s plan.Planned, a Action, output *
 	return retry.Call(ctx, func() error {
 		if !isFirst {
 			left, err := d.pendingActions(ctx, s)
-			if err = cmp.Or(err, d.checkLock(ctx)); err != nil {
+			err = cmp.Or(err, d.checkLock(ctx))
+			if err != nil {
 				return err
 			}
 			a, _ = lists.Find(left, func(a Action) bool { return a.ID == id })

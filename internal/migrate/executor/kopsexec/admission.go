@@ -47,7 +47,7 @@ func (e *Executor) submit(ctx context.Context, pods []*corev1.Pod) (refusal stri
 	for _, pod := range pods {
 		_, err := e.env.Kube.CoreV1().Pods(metav1.NamespaceSystem).Create(ctx, pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 		switch {
-		case err == nil, apierrors.IsAlreadyExists(err): // which is checked after admission
+		case err == nil, apierrors.IsAlreadyExists(err): // the pod is admitted, since its name is checked last
 		case strings.Contains(err.Error(), "cannot create resource"), strings.Contains(err.Error(), "does not support dry run"):
 			return "", err
 		case apierrors.IsForbidden(err), apierrors.IsInvalid(err), strings.Contains(err.Error(), "admission webhook"):

@@ -33,7 +33,9 @@ func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []
 	if err != nil {
 		return []string{"not checked: etcd backups: " + err.Error()}
 	}
-	if !s.Reverts && e.env.OldKops == nil && e.env.Problem.LaunchesSuccessorFirst() {
+
+	mayNeedRollback := !s.Reverts && e.env.Problem.LaunchesSuccessorFirst()
+	if mayNeedRollback && e.env.OldKops == nil {
 		lines = append(lines, "have your previous kOps at hand: if the API does not come back, a rollback needs it (--kops-before)")
 	}
 	if addrs, err := floatingip.Addresses(ctx, e.env); err == nil && len(addrs) > 0 {

@@ -40,7 +40,7 @@ func (e *Executor) pinFirst(_ context.Context, _ step.Snapshot, _ plan.Planned, 
 
 // etcdPinChanges lists, for a dry run, the versions that the plan's first update pins.
 func (e *Executor) etcdPinChanges(ctx context.Context, _ step.Snapshot, s plan.Planned) (all []reconcile.Change, _ error) {
-	if e.env.ComesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" }) {
+	if e.followsAnUpdate(s) {
 		return nil, nil
 	}
 	clusters, err := e.env.Etcd().Read(ctx)

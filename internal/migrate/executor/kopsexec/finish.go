@@ -33,15 +33,19 @@ const finalUpdate = "final-update"
 // finalStep returns what completes a run whose last step is s.
 func (e *Executor) finalStep(s plan.Planned) step.Step {
 	final := step.Step{Actions: e.finalActions, Changes: e.revertChanges(false)}
-	if !s.Reverts && e.planUpdates() && e.terraform == nil {
+	runsKops := e.planUpdates() && e.terraform == nil
+	if runsKops && !s.Reverts {
 		final.Needs = e.env.NeedKops()
 	}
 	return final.Then(step.Step{Changes: restartChanges})
 }
 
 func (e *Executor) finalActions(ctx context.Context, w step.Snapshot, s plan.Planned) (actions []reconcile.Action, _ error) {
-	switch k := e.finalKops(s); {
-	case k == nil, e.env.IsDoneInThisProcess(finalUpdate) && !w.IncludeDone:
+	k := e.finalKops(s)
+	isDone := e.env.IsDoneInThisProcess(finalUpdate) && !w.IncludeDone
+
+	switch {
+	case k == nil, isDone: // no update is left to make
 	case e.terraform == nil:
 		actions = append(actions, e.finalUpdateAction(w, s, k))
 	case e.endsRollbacks(s) && slices.Contains(e.env.Steps, terraform.ControlPlaneStep(false)):
@@ -81,6 +85,11 @@ func (e *Executor) planUpdates() bool {
 	return slices.ContainsFunc(e.env.Steps, func(id plan.StepID) bool { return e.env.Problem.Updates(id) != nil })
 }
 
+// followsAnUpdate reports whether a step before s updates launch templates.
+func (e *Executor) followsAnUpdate(s plan.Planned) bool {
+	return e.env.ComesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" })
+}
+
 func (e *Executor) finalUpdateAction(w step.Snapshot, s plan.Planned, k *kopsbin.Kops) reconcile.Action {
 	u := kopsupdate.Update{Env: e.env, Kops: k, Rollback: s.Reverts}
 	return reconcile.Action{
@@ -90,7 +99,9 @@ func (e *Executor) finalUpdateAction(w step.Snapshot, s plan.Planned, k *kopsbin
 			if e.endsRollbacks(s) {
 				err = e.env.Etcd().Unpin(ctx, logf)
 			}
-			if err == nil && (!s.Reverts || k.Version == w.Version) { // otherwise the migration had not got as far as an update
+
+			undoesNoUpdate := s.Reverts && k.Version != w.Version // the migration had not got that far
+			if err == nil && !undoesNoUpdate {
 				err = e.updateUntilNothingIsLeft(ctx, s, u, logf)
 			}
 			return e.complete(ctx, s, logf, err)
@@ -141,29 +152,37 @@ func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned,
 	case len(pending) == 0:
 		return errors.Join(before.Skip(ctx), e.restoreLifetimes(ctx, before.Changes, logf))
 	}
+
 	logf("kOps still has to " + preview.Describe(pending))
 	w, err := e.env.Observe(ctx)
-	if err == nil {
-		before.Kops, err = e.env.RequireLastKops(w)
-	}
-	if err == nil {
-		err = before.Apply(ctx, logf)
-	}
 	if err != nil {
 		return err
 	}
+
+	before.Kops, err = e.env.RequireLastKops(w)
+	if err != nil {
+		return err
+	}
+	if err := before.Apply(ctx, logf); err != nil {
+		return err
+	}
+
 	after, err := u.Preview(ctx, preview.Edits{}, logf)
 	if err != nil {
 		return err
 	}
+
 	attempted := lists.Map(before.Changes, drift.Change.Checksum)
 	left := slices.DeleteFunc(slices.Clone(after.Changes), func(c drift.Change) bool { return c.Effect == drift.Neutral })
-	switch unexpected := slices.DeleteFunc(slices.Clone(left), func(c drift.Change) bool { return slices.Contains(attempted, c.Checksum()) }); {
+	unexpected := slices.DeleteFunc(slices.Clone(left), func(c drift.Change) bool { return slices.Contains(attempted, c.Checksum()) })
+
+	switch {
 	case len(unexpected) > 0:
 		return errors.New("after the update, kOps would " + preview.Describe(drift.Resources(unexpected)))
 	case len(left) > 0:
 		logf("kOps lists this again after applying it: " + preview.Describe(drift.Resources(left)))
 	}
+
 	if err := e.restoreLifetimes(ctx, after.Changes, logf); err != nil {
 		return err
 	}
@@ -175,7 +194,8 @@ func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned,
 
 // previewFinalUpdate returns the final update, and all that it is needed for.
 func (e *Executor) previewFinalUpdate(ctx context.Context, u kopsupdate.Update, logf func(string)) (p kopsupdate.Previewed, pending []preview.Resource, err error) {
-	if p, err = u.Preview(ctx, preview.Edits{}, logf); err != nil {
+	p, err = u.Preview(ctx, preview.Edits{}, logf)
+	if err != nil {
 		return p, nil, err
 	}
 	changes, err := p.Pending(ctx)

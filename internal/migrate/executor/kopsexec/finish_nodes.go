@@ -19,7 +19,8 @@ func (e *Executor) nothingToReplaceAction() reconcile.Action {
 		ID: "final-nodes", Manual: true,
 		What: "check that kOps has no node left to replace",
 		Gates: []reconcile.Gate{e.env.VerdictGate("kops rolling-update cluster has no node to replace", 0, func(ctx context.Context, w step.Snapshot) (journal.Verdict, string) {
-			switch ids, err := e.needUpdate(ctx, w); {
+			ids, err := e.needUpdate(ctx, w)
+			switch {
 			case err != nil:
 				return reconcile.Undecided(err)
 			case len(ids) > 0:

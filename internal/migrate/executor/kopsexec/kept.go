@@ -77,7 +77,10 @@ func keptVersion(g cloud.Group) string {
 			kept = max(kept, number)
 		}
 	}
-	if current, _ := strconv.Atoi(g.Template.Version); kept == 0 || kept >= current || g.Karpenter {
+
+	current, _ := strconv.Atoi(g.Template.Version)
+	isEarlier := kept > 0 && kept < current
+	if !isEarlier || g.Karpenter {
 		return ""
 	}
 	return strconv.Itoa(kept)
@@ -88,8 +91,14 @@ func keptVersion(g cloud.Group) string {
 func (e *Executor) revertChanges(partlyMigrated bool) step.ChangesFunc {
 	isCurrent := func(i cloud.Instance) bool { return !step.IsOutdated(i) }
 	return func(_ context.Context, w step.Snapshot, s plan.Planned) (all []reconcile.Change, _ error) {
+		if !s.Reverts || !e.env.OnAWS() {
+			return nil, nil
+		}
+
 		for _, g := range w.Cloud.Groups {
-			if s.Reverts && e.env.OnAWS() && !g.Karpenter && hasOutdated(g) && slices.ContainsFunc(g.Living(), isCurrent) == partlyMigrated {
+			keepsNodes := !g.Karpenter && hasOutdated(g)
+			hasMigratedNodes := slices.ContainsFunc(g.Living(), isCurrent)
+			if keepsNodes && hasMigratedNodes == partlyMigrated {
 				all = append(all, step.NewChange(reconcile.Delete, "launch template version", g.ID, "those of the migration, if nodes are kept"))
 			}
 		}
@@ -114,7 +123,9 @@ func (e *Executor) DescribeKeptNodes(ctx context.Context) string {
 	if err == nil {
 		ids, err = e.needUpdate(ctx, w)
 	}
-	switch command := e.env.ShellWithPreviousKops().Kops("rolling-update cluster"); {
+
+	command := e.env.ShellWithPreviousKops().Kops("rolling-update cluster")
+	switch {
 	case err != nil:
 		return fmt.Sprintf("Could not tell whether kOps lists nodes as NeedsUpdate: %s\nTo see them: %s", humanize.FirstLine(err), command)
 	case len(ids) > 0:
@@ -131,7 +142,11 @@ func (e *Executor) DescribeKeptNodes(ctx context.Context) string {
 // The successor looks only for control-plane nodes, and a worker looks for those once an hour (v1.36.2:protokube/pkg/gossip/aws/seeds.go).
 func describeLostSeeds(w step.Snapshot) string {
 	gossips := func(g cloud.Group) bool { return bootconfig.Path(g.Template.Boot) == cloud.BootGossip }
-	if release, err := kops.ParseRelease(w.Version); err != nil || !release.Has(kops.ControlPlaneSeedsOnly) || !slices.ContainsFunc(w.GroupsOf(cluster.RoleNode), gossips) {
+	workersGossip := slices.ContainsFunc(w.GroupsOf(cluster.RoleNode), gossips)
+
+	release, err := kops.ParseRelease(w.Version)
+	ignoresWorkers := err == nil && release.Has(kops.ControlPlaneSeedsOnly)
+	if !workersGossip || !ignoresWorkers {
 		return ""
 	}
 	return "Workers then need up to an hour to find the new node, unless you restart protokube on them.\n"

@@ -1,7 +1,6 @@
 package kopsexec
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
@@ -75,7 +73,9 @@ func (u unmarker) unmarkAll(ctx context.Context) (unmarked int, _ error) {
 		if len(n.Stale) > 0 && !isControlPlane(w, n.Node) {
 			continue
 		}
-		if err = u.restartStalePods(ctx, n); err == nil {
+
+		err = u.restartStalePods(ctx, n)
+		if err == nil {
 			err = u.addons.Unmark(ctx, n.Name)
 		}
 		if err != nil {
@@ -87,9 +87,15 @@ func (u unmarker) unmarkAll(ctx context.Context) (unmarked int, _ error) {
 }
 
 func isControlPlane(w step.Snapshot, n *corev1.Node) bool {
-	return slices.ContainsFunc(w.GroupsOf(cluster.RoleControlPlane), func(g cloud.Group) bool {
-		return slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool { return i.RunsNode(n.Name, n.Spec.ProviderID) })
-	})
+	for _, g := range w.GroupsOf(cluster.RoleControlPlane) {
+		for _, i := range g.Living() {
+			if i.RunsNode(n.Name, n.Spec.ProviderID) {
+				return true
+			}
+		}
+	}
+
+	return false
 }
 
 // restartStalePods gives a control-plane node the restored add-ons. One that has brought the API back started its pods before it could apply those,
@@ -144,7 +150,11 @@ func (u unmarker) awaitValidation(ctx context.Context, deleted *corev1.Pod) erro
 			validSince = time.Time{}
 			return problem, err
 		}
-		if validSince = cmp.Or(validSince, time.Now()); time.Since(validSince) < u.replacer.MinReady {
+
+		if validSince.IsZero() {
+			validSince = time.Now()
+		}
+		if time.Since(validSince) < u.replacer.MinReady {
 			return "the cluster has been healthy for less than " + humanize.Duration(u.replacer.MinReady), nil
 		}
 		return "", nil

@@ -40,7 +40,9 @@ type Config struct {
 
 func (c Config) validate() error {
 	errs := append(lists.Map(c.IgnorePods, replace.CheckPodPattern), c.Validate())
-	if c.Problem.Endpoints == plan.Addresses && (!c.Problem.ManagesFloatingIPs() || c.FloatingIPs.Subnets == nil) {
+
+	hasFloatingIPs := c.Problem.ManagesFloatingIPs() && c.FloatingIPs.Subnets != nil
+	if c.Problem.Endpoints == plan.Addresses && !hasFloatingIPs {
 		errs = append(errs, errors.New("floating IPs are managed only on AWS, in a cluster without a load balancer; "+
 			"make a new plan with --endpoints load-balancer, or with --via terraform and apply its steps yourself"))
 	}
@@ -114,7 +116,8 @@ func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, erro
 	w := reconcile.Snapshot{Facts: facts, ControlPlane: problem.ControlPlaneHealth(seen.Spec, seen.Cloud), Nodes: reconcile.RunningMachines(seen.Cloud.Groups)}
 	for _, s := range p.Starts {
 		s.State.WorkersTemporaryPolicy, s.State.ControlPlaneTemporaryPolicy = temporarypolicy.Find(e.env, seen)
-		s.State.EndpointsVerified = proven && (s.State.NLBServesAPI && s.State.NLBServesKopsController || e.env.Problem.ManagesFloatingIPs())
+		nlbServesNodes := s.State.NLBServesAPI && s.State.NLBServesKopsController
+		s.State.EndpointsVerified = proven && (nlbServesNodes || e.env.Problem.ManagesFloatingIPs())
 		s.State.TemporaryRecord = hasRecord && !e.env.Problem.ManagesFloatingIPs() // see floatingip.Wrap
 		w.States = append(w.States, s.State)
 	}

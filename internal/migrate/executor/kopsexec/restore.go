@@ -17,7 +17,7 @@ import (
 // the original spec.
 func (up updater) restoreTemplates(role cluster.Role) step.ActionsFunc {
 	return func(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
-		if up.env.IsDoneInThisProcess(s.ID) && !w.IncludeDone {
+		if up.isDone(w, s) {
 			return nil, nil
 		}
 		updates := up.restoringUpdates(s)

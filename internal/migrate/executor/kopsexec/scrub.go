@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -19,7 +20,8 @@ import (
 // rollback. They log the names of credentials in the user data, because only the issuer can rotate them.
 func (e *Executor) deleteOldTemplateVersions(_ context.Context, w step.Snapshot, _ plan.Planned) (all []reconcile.Action, err error) {
 	for _, g := range slices.Concat(w.GroupsOf(cluster.RoleControlPlane), w.GroupsOf(cluster.RoleNode)) {
-		if g.Template.Older == 0 && !w.IncludeDone || g.Template.ID == "" || g.Karpenter {
+		isDone := g.Template.Older == 0 && !w.IncludeDone
+		if isDone || !hasOwnTemplate(g) {
 			continue
 		}
 		if !e.env.OnAWS() { // a journal may have this action open, waiting for the operator
@@ -36,7 +38,10 @@ func (e *Executor) deleteOldTemplateVersions(_ context.Context, w step.Snapshot,
 				}
 				n, err := e.env.Infrastructure.DropVersions(ctx, g.Template.ID, g.Template.Version)
 				logf(fmt.Sprintf("deleted %s of launch template %s; version %s remains", humanize.Count(n, "old version"), g.Template.ID, g.Template.Version))
-				if boot := g.Template.Boot; err == nil && boot != nil && len(boot.Credentials) > 0 {
+
+				boot := g.Template.Boot
+				hasCredentials := boot != nil && len(boot.Credentials) > 0
+				if err == nil && hasCredentials {
 					logf("the user data contains credentials that Muster does not rotate; rotate them yourself: " + strings.Join(boot.Credentials, " "))
 				}
 				return err
@@ -47,9 +52,13 @@ func (e *Executor) deleteOldTemplateVersions(_ context.Context, w step.Snapshot,
 	return all, nil
 }
 
+// hasOwnTemplate reports whether kOps keeps a launch template for a group.
+func hasOwnTemplate(g cloud.Group) bool { return g.Template.ID != "" && !g.Karpenter }
+
 func (e *Executor) noOldLaunchTemplateVersionsGate(group string) reconcile.Gate {
 	return e.env.VerdictGate("the launch template of "+group+" has no old versions", time.Minute, func(_ context.Context, w step.Snapshot) (journal.Verdict, string) {
-		switch g, _ := w.Group(group); {
+		g, _ := w.Group(group)
+		switch {
 		case g.Template.ID == "":
 			return journal.Unknown, "the launch template could not be read"
 		case g.Template.Older > 0:
@@ -62,7 +71,8 @@ func (e *Executor) noOldLaunchTemplateVersionsGate(group string) reconcile.Gate 
 // scrubChanges lists, for a dry run, the old launch template versions to be deleted.
 func (e *Executor) scrubChanges(_ context.Context, w step.Snapshot, s plan.Planned) (all []reconcile.Change, _ error) {
 	for _, g := range slices.Concat(w.GroupsOf(cluster.RoleControlPlane), w.GroupsOf(cluster.RoleNode)) {
-		if e.env.OnAWS() && g.Template.ID != "" && !g.Karpenter && (g.Template.Older > 0 || e.env.ComesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" })) {
+		willHaveOldVersions := g.Template.Older > 0 || e.followsAnUpdate(s)
+		if e.env.OnAWS() && hasOwnTemplate(g) && willHaveOldVersions {
 			all = append(all, step.NewChange(reconcile.Delete, "launch template version", g.ID, "all but the latest"))
 		}
 	}

@@ -48,7 +48,7 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 		return nil
 	case s.ID.DeletesForGood():
 		return e.checkUpdate(ctx, preview.Edits{UnpinEtcd: e.endsRollbacks(s)}, logf)
-	case s.ID.Replaces() != "" && !e.env.OnAWS() && e.env.ComesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" }):
+	case s.ID.Replaces() != "" && !e.env.OnAWS() && e.followsAnUpdate(s):
 		return e.checkUpdate(ctx, preview.Edits{}, logf)
 	}
 	return nil
@@ -70,9 +70,12 @@ func (e *Executor) checkUpdate(ctx context.Context, edits preview.Edits, logf fu
 // up to date. If the operator has allowed a change of their launch template, or a run without previews has made one, the step waits until
 // they are replaced again. No later step of the plan would do that.
 func (e *Executor) awaitReplacedNodes(steps step.Table) {
+	if !e.env.OnAWS() {
+		return
+	}
+
 	for id, s := range steps {
 		switch {
-		case !e.env.OnAWS():
 		case id.DeletesForGood():
 			steps[id] = step.Step{Actions: e.replaceAgainActions}.Then(s)
 		case e.env.Problem.Updates(id) != nil:
@@ -82,10 +85,14 @@ func (e *Executor) awaitReplacedNodes(steps step.Table) {
 }
 
 func (e *Executor) replaceAgainActions(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
-	replaced := slices.DeleteFunc([]cluster.Role{cluster.RoleControlPlane, cluster.RoleNode}, func(role cluster.Role) bool {
+	var replaced []cluster.Role // for the last time
+	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleNode} {
 		replaces := func(id plan.StepID) bool { return id.ReplacesAll(role) }
-		return !e.env.ComesAfter(s, replaces) || slices.ContainsFunc(e.env.Steps[s.Number:], replaces)
-	})
+		if e.env.ComesAfter(s, replaces) && !slices.ContainsFunc(e.env.Steps[s.Number:], replaces) {
+			replaced = append(replaced, role)
+		}
+	}
+
 	noneOutdated := func(w step.Snapshot) (bool, string) {
 		var groups []string
 		for _, g := range w.Cloud.Groups {
@@ -99,7 +106,10 @@ func (e *Executor) replaceAgainActions(_ context.Context, w step.Snapshot, s pla
 		command := e.env.ShellWith(e.env.Kops).Kops("rolling-update cluster").Add("--instance-group %s --yes", strings.Join(groups, ","))
 		return false, "a launch template has changed since its nodes were replaced; run: " + command.String()
 	}
-	if ok, _ := noneOutdated(w); len(replaced) == 0 || ok && !w.IncludeDone {
+
+	ok, _ := noneOutdated(w)
+	isDone := ok && !w.IncludeDone
+	if len(replaced) == 0 || isDone {
 		return nil, nil
 	}
 	return []reconcile.Action{e.env.ManualAction("replace-again", "replace the nodes that are outdated again", "no node is outdated again", noneOutdated)}, nil
@@ -107,7 +117,16 @@ func (e *Executor) replaceAgainActions(_ context.Context, w step.Snapshot, s pla
 
 // isOutdatedAgain reports whether a group has outdated nodes, all of which were launched with the kOps that its launch template has.
 func isOutdatedAgain(g cloud.Group) bool {
-	return hasOutdated(g) && g.Template.Boot != nil && !slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool {
-		return step.IsOutdated(i) && i.Boot != nil && i.Boot.KopsVersion != g.Template.Boot.KopsVersion
-	})
+	if g.Template.Boot == nil {
+		return false
+	}
+
+	for _, i := range g.Living() {
+		hasOtherKops := i.Boot != nil && i.Boot.KopsVersion != g.Template.Boot.KopsVersion
+		if step.IsOutdated(i) && hasOtherKops {
+			return false
+		}
+	}
+
+	return hasOutdated(g)
 }

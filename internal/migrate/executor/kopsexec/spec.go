@@ -64,7 +64,9 @@ func (e *Executor) preserveHosts(ctx context.Context, w step.Snapshot, s plan.Pl
 	if err != nil {
 		return nil, err
 	}
-	switch startupScript, err := kopshook.UsesStartupScript(config.Data); {
+
+	startupScript, err := kopshook.UsesStartupScript(config.Data)
+	switch {
 	case err != nil:
 		return nil, err
 	case startupScript:

@@ -59,13 +59,18 @@ func (up updater) updateAction(s plan.Planned, gates ...reconcile.Gate) reconcil
 	return a
 }
 
+// isDone reports whether this process has run the update of a step, and the caller asks only for what is left.
+func (up updater) isDone(w step.Snapshot, s plan.Planned) bool {
+	return up.env.IsDoneInThisProcess(s.ID) && !w.IncludeDone
+}
+
 // rendersNone reports whether the spec has DNS mode None when a step runs. A dry run asks before the spec is edited.
 func (up updater) rendersNone(w step.Snapshot, s plan.Planned) bool {
 	return w.Spec.UsesNoneDNS() || up.env.ComesAfter(s, func(id plan.StepID) bool { return id.SpecEdit() == plan.SpecEdit{Part: plan.SpecDNSMode} })
 }
 
 func (up updater) updateWorkers(ctx context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
-	if v, _ := checkWorkerTemplates(ctx, w); v == journal.Pass && up.env.IsDoneInThisProcess(s.ID) && !w.IncludeDone {
+	if v, _ := checkWorkerTemplates(ctx, w); v == journal.Pass && up.isDone(w, s) {
 		return nil, nil
 	}
 	return []reconcile.Action{up.updateAction(s, up.workerTemplatesGate(), up.env.NewNodesJoinGate())}, nil
@@ -79,7 +84,7 @@ func (up updater) workerTemplatesGate() reconcile.Gate {
 func checkWorkerTemplates(_ context.Context, w step.Snapshot) (journal.Verdict, string) {
 	for _, g := range w.GroupsOf(cluster.RoleNode) {
 		switch path := bootconfig.Path(g.Template.Boot); path {
-		case cloud.BootAddresses:
+		case cloud.BootAddresses: // as it should be
 		case cloud.BootUnknown:
 			return journal.Unknown, "the user data of " + g.Name + " could not be read"
 		default:
@@ -108,7 +113,7 @@ func (up updater) updateControlPlane(ctx context.Context, w step.Snapshot, s pla
 	rendered := func(_ context.Context, w step.Snapshot) (journal.Verdict, string) {
 		return checkControlPlaneTemplates(w, release, none)
 	}
-	if v, _ := rendered(ctx, w); v == journal.Pass && up.env.IsDoneInThisProcess(s.ID) && !w.IncludeDone {
+	if v, _ := rendered(ctx, w); v == journal.Pass && up.isDone(w, s) {
 		return nil, nil
 	}
 	gates := []reconcile.Gate{up.env.VerdictGate(name, time.Minute, rendered)}

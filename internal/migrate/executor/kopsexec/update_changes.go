@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -12,8 +13,11 @@ import (
 
 // updateChanges returns the changes of a step that updates or restores launch templates on AWS.
 func (up updater) updateChanges(_ context.Context, w step.Snapshot, s plan.Planned) (all []reconcile.Change, _ error) {
+	revertsWithKops := s.Reverts && !up.env.ViaTerraform()
+	alsoRestoresControlPlane := revertsWithKops && !up.replacer.AreRestored(w, cluster.RoleControlPlane)
+
 	var roles []cluster.Role
-	if s.ID.ChangesTemplates() == cluster.RoleControlPlane || s.Reverts && !up.env.ViaTerraform() && !up.replacer.AreRestored(w, cluster.RoleControlPlane) {
+	if s.ID.ChangesTemplates() == cluster.RoleControlPlane || alsoRestoresControlPlane {
 		roles = []cluster.Role{cluster.RoleControlPlane, cluster.RoleAPIServer}
 	}
 	if up.env.UpdatesWorkers(s) {
@@ -38,11 +42,15 @@ func (up updater) rewrittenRoles(w step.Snapshot, s plan.Planned, updated []clus
 	}
 	detail := "policy of kOps " + up.env.Problem.Release().String()
 	hasOldPolicy := func(s plan.Start) bool { return s.State.ControlPlaneOldNodeup || s.State.WorkersCanListInstances }
+	hasNewPolicies := !slices.ContainsFunc(up.env.Problem.Starts, hasOldPolicy) && !up.env.Problem.IsDirect()
+	writesPolicies := func(id plan.StepID) bool { return id.Updates() != "" && !id.SkipsIAM() }
+
 	switch {
-	case !slices.ContainsFunc(up.env.Problem.Starts, hasOldPolicy) && !up.env.Problem.IsDirect(), s.ID.SkipsIAM():
+	case hasNewPolicies, s.ID.SkipsIAM():
+		return nil
 	case up.env.ViaTerraform() && s.ID.Updates() == cluster.RoleControlPlane:
 		return roleChanges(w, detail, updated...)
-	case !up.env.ViaTerraform() && !up.env.ComesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" && !id.SkipsIAM() }):
+	case !up.env.ViaTerraform() && !up.env.ComesAfter(s, writesPolicies):
 		return roleChanges(w, detail, every...)
 	}
 	return nil
@@ -54,8 +62,8 @@ func roleChanges(w step.Snapshot, detail string, roles ...cluster.Role) (all []r
 		for _, g := range w.GroupsOf(role) {
 			ownProfile := slices.ContainsFunc(w.Spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name && s.Profile != "" })
 			r, observed := w.Cloud.RoleOf(g)
-			if c := step.NewChange(reconcile.Update, "IAM role", r.Name, detail); observed && !ownProfile && !slices.Contains(all, c) {
-				all = append(all, c)
+			if observed && !ownProfile {
+				all = lists.Union(all, []reconcile.Change{step.NewChange(reconcile.Update, "IAM role", r.Name, detail)})
 			}
 		}
 	}

@@ -44,7 +44,7 @@ func (up updater) restoreAll(_ context.Context, w step.Snapshot, s plan.Planned)
 // gateFullUpdate returns a kOps update of all instance groups with checks added, or no action if it is done. rendered
 // reports whether the groups are configured for the target DNS mode, which mode names.
 func (up updater) gateFullUpdate(w step.Snapshot, s plan.Planned, mode string, rendered func(plan.State) bool, update reconcile.Action) []reconcile.Action {
-	if v, _ := up.env.InAllStates(w, rendered); v == journal.Pass && up.env.IsDoneInThisProcess(s.ID) && !w.IncludeDone {
+	if v, _ := up.env.InAllStates(w, rendered); v == journal.Pass && up.isDone(w, s) {
 		return nil
 	}
 	runKops := update.Do
