@@ -35,6 +35,7 @@ func (m *migration) cautionAboutDecisions(a runstate.Account) caution {
 		specs := lists.Union(nil, lists.Map(a.Kept, func(d runstate.Decision) string { return d.Subject }))
 		parts = append(parts, "Muster first edits "+humanize.Count(len(specs), "spec"))
 	}
+
 	if len(a.MadeAgain) > 0 {
 		parts = append(parts, "Muster makes "+humanize.Count(len(a.MadeAgain), "edit")+" of add-ons again after each update")
 	}

@@ -77,6 +77,7 @@ func (w wantedKops) describeLaterPatch() string {
 func (o *reconcileOptions) findKops(ctx context.Context, s console.Streams, local localFlags, wanted ...wantedKops) (missing []wantedKops, err error) {
 	dir, _ := download.DefaultDir() // only a download needs one, and says so
 	cache := download.Cache{Dir: dir, Mirror: o.downloads.mirror}
+
 	missing = slices.DeleteFunc(wanted, func(w wantedKops) bool { return o.useLocalKops(ctx, local, w) })
 	if len(missing) == 0 {
 		return nil, nil
@@ -84,19 +85,23 @@ func (o *reconcileOptions) findKops(ctx context.Context, s console.Streams, loca
 	if agreed, err := o.agreeToDownload(ctx, s, cache, missing); !agreed {
 		return missing, err
 	}
+
 	for i, w := range missing {
 		if o.useLocalKops(ctx, local, w) { // one binary may serve both purposes
 			continue
 		}
+
 		path, err := downloadKops(ctx, s, cache, w.version)
 		if err != nil {
 			return missing[i:], cmp.Or[error](ctx.Err(), console.UsageError{Err: err})
 		}
+
 		fmt.Fprint(s.Err, w.describeLaterPatch())
 		if err := o.flags.choose(w.flag, path); err != nil {
 			return nil, err
 		}
 	}
+
 	return nil, nil
 }
 
@@ -105,6 +110,7 @@ func (o *reconcileOptions) useLocalKops(ctx context.Context, local localFlags, w
 	if o.flags.named(w.flag).chosen {
 		return true
 	}
+
 	open := runner.BackendsOf(ctx).Kops
 	if remembered := local.flags[w.flag].Values; len(remembered) > 0 {
 		// What the run has used will do, unless that name now leads to another release.
@@ -112,6 +118,7 @@ func (o *reconcileOptions) useLocalKops(ctx context.Context, local localFlags, w
 			return o.flags.choose(w.flag, k.Path) == nil
 		}
 	}
+
 	k := verdict.FindKops(ctx, open, o.State, w.version, w.accepts)
 	return k != nil && o.flags.choose(w.flag, k.Path) == nil
 }
@@ -127,10 +134,12 @@ func (o *reconcileOptions) agreeToDownload(ctx context.Context, s console.Stream
 	if o.downloads.allowed || !asks || cache.Dir == "" {
 		return o.downloads.allowed, nil
 	}
+
 	from, err := url.Parse(cache.Mirror)
 	if err != nil || from.Host == "" {
 		return false, console.Usagef("--kops-mirror; want a URL such as %s", download.DefaultMirror)
 	}
+
 	fmt.Fprintf(s.Err, "This machine lacks %s.\n", describeKops(missing))
 	return question.Confirm(ctx, s, fmt.Sprintf("Download from %s to %s?", from.Host, cache.Dir))
 }
@@ -140,13 +149,16 @@ func downloadKops(ctx context.Context, s console.Streams, cache download.Cache, 
 	bar := live.Bar{Label: "kOps " + version, Screen: live.Screen{Out: console.Redrawing(s.Err)}}
 	binary, err := cache.Get(ctx, version, bar.Show)
 	bar.Clear()
+
 	if err != nil {
 		return "", err
 	}
+
 	source := "the checksum in Muster"
 	if !binary.Pinned {
 		source = "its published .sha256, since Muster has no checksum of this version"
 	}
+
 	fmt.Fprintf(s.Err, "Downloaded kOps %s, and verified it against %s.\n", version, source)
 	return binary.Path, nil
 }
@@ -172,10 +184,12 @@ func (o *reconcileOptions) findKopsForRollback(ctx context.Context, s console.St
 		replacesClassic := s.ID.CreatesLoadBalancer() && file.Problem.ReplacesClassic()
 		return s.ID.Updates() != "" || replacesClassic
 	})
+
 	needsOldKops := updated && runsKops(file.Problem)
 	if !needsOldKops || file.KopsVersion() == "" {
 		return nil
 	}
+
 	_, err := o.findKops(ctx, s, readLocalFlags(file), kopsToRollBack(file.KopsVersion())) // the executor reports a missing one
 	return err
 }

@@ -64,6 +64,7 @@ Exit codes: 0 done, or ready (dry run); 1 failed; 2 something is missing or inva
 			return m.next(cmd.Context())
 		},
 	}
+
 	m.addFlags()
 	return m.cmd
 }
@@ -91,6 +92,7 @@ func (m *migration) parse(args []string) error {
 	if err := m.parseSettings(m.cmd); err != nil {
 		return err
 	}
+
 	fromContext, err := m.ParseNameOrContext(m.cmd, args, m.flags.Kube())
 	switch {
 	case err != nil:
@@ -100,9 +102,11 @@ func (m *migration) parse(args []string) error {
 	case m.yes && fromContext:
 		return console.Usagef("--yes does not take the cluster from the kubectl context; name it: %s", m.Shell().Muster("migrate").Add("--yes"))
 	}
+
 	if _, err := m.planFlags.Options(cluster.None); err != nil {
 		return err
 	}
+
 	m.accepted, err = findings.ReadAccepted(m.cmd.Context(), m.s, m.accept)
 	return err
 }

@@ -31,13 +31,16 @@ func (m *migration) againWith(toKops kops.Release) shell.Line {
 	if toKops != 0 && !toKops.Has(kops.Gossip) { // the other is the default
 		line = line.Add("--%s %s", cmdflags.ToKopsFlag, toKops)
 	}
+
 	names := slices.Clone(cmdflags.PlanFlags)
 	m.cmd.Flags().Visit(func(f *pflag.Flag) { names = lists.Union(names, []string{f.Name}) })
+
 	for _, name := range names {
 		if f := m.cmd.Flag(name); f.Changed && !slices.Contains(omitted, name) {
 			line = line.Add("%s", repeatFlag(f))
 		}
 	}
+
 	return line.Add("%s", m.answers.args())
 }
 
@@ -57,6 +60,7 @@ func repeatFlag(f *pflag.Flag) (args shell.Line) {
 	if list, ok := f.Value.(pflag.SliceValue); ok {
 		values = list.GetSlice()
 	}
+
 	for _, v := range values {
 		hasArguments := f.Name == commandFlag && len(strings.Fields(v)) > 1 // nothing tells whether one is a secret
 		switch {
@@ -68,5 +72,6 @@ func repeatFlag(f *pflag.Flag) (args shell.Line) {
 			args = args.Add("%s", formatFlag(f, []string{v}))
 		}
 	}
+
 	return args
 }

@@ -61,9 +61,11 @@ func cautionAboutTests(pl plan.Plan, operatorApplies bool) caution {
 	sentence, isTested := tested.Describe(tested.ClusterOf(pl, operatorApplies))
 	c := caution{severity: audit.Info, text: strings.TrimSuffix(sentence, ".")}
 	c.heading, c.staysOnScreen = testsHeading, true // it says that Muster has never run in a real account
+
 	if !isTested {
 		c.severity = audit.High
 	}
+
 	return c
 }
 
@@ -79,27 +81,34 @@ func (m *migration) cautionsOf(v verdict.Verdict, file plan.File, nodes map[stri
 			all = append(all, caution{severity: audit.Medium, text: humanize.Capitalize(strings.TrimSuffix(risk, "."))})
 		}
 	}
+
 	for _, s := range findings.Summarize(v.Report, v.Warnings()) {
 		all = append(all, caution{severity: s.Severity, text: s.Text, finding: s.ID})
 	}
+
 	for _, text := range v.Input.SkippedChecks() {
 		all = append(all, caution{severity: audit.Medium, text: "Muster could not check " + text})
 	}
+
 	for _, text := range v.Input.UpgradeRisks() {
 		all = append(all, caution{severity: audit.Medium, text: text})
 	}
+
 	if text := v.Input.Inspection.Previews.DescribeRestoredLifetimes(); text != "" {
 		all = append(all, caution{severity: audit.Medium, text: text})
 	}
 	if text := audit.DescribeNamesToMove(v.Input); text != "" {
 		all = append(all, caution{severity: audit.High, text: text})
 	}
+
 	for _, d := range file.Headline().Downtime {
 		all = append(all, caution{severity: audit.High, text: "API downtime: " + d.Description})
 	}
+
 	if !m.flags.OperatorApplies(p.Via) {
 		all = append(all, caution{severity: audit.Medium, text: explain.ExtraPods, staysOnScreen: true})
 	}
+
 	return append(all, caution{severity: audit.High, text: "Every pod restarts. Do not run kops update or your pipelines until the end"})
 }
 

@@ -63,6 +63,7 @@ func (m *migration) makeChoices(ctx context.Context, seen *observe.Cluster, v ve
 			return true, nil
 		}
 	}
+
 	ask, err := m.planOptions()
 	return cmp.Or(ask.Via, v.Problem.Via) != v.Problem.Via, err
 }
@@ -74,6 +75,7 @@ func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error
 	if err != nil {
 		return err
 	}
+
 	sign := cloud.SignOfTerraform(seen.Spec, seen.Cloud)
 	switch {
 	case ask.Via != "": // the flag has settled it
@@ -119,10 +121,12 @@ func (m *migration) chooseWorkspace(ctx context.Context, c cluster.Cloud) error 
 	if c != cluster.AWS || m.flags.Terraform.Binary != "" {
 		return nil
 	}
+
 	for _, binary := range []string{"terraform", "tofu"} {
 		if _, err := exec.LookPath(binary); err != nil {
 			continue
 		}
+
 		agreed, err := question.Confirm(ctx, m.s, "Shall Muster run "+binary+" there? Otherwise it prints the commands.")
 		switch {
 		case err != nil:
@@ -132,5 +136,6 @@ func (m *migration) chooseWorkspace(ctx context.Context, c cluster.Cloud) error 
 			return m.flags.choose(terraformFlag, binary)
 		}
 	}
+
 	return nil
 }

@@ -49,10 +49,12 @@ func (m *migration) askDespiteUntestedCloud(ctx context.Context, p plan.Problem)
 	if !usesTerraformOutsideAWS(p) {
 		return true, nil
 	}
+
 	agreed, err = question.Confirm(ctx, m.s, fmt.Sprintf("Migrate although Muster has never run with the real kOps and Terraform on %s?", p.Cloud))
 	if !agreed && err == nil {
 		fmt.Fprintln(m.s.Out, nothingChanged)
 	}
+
 	return agreed, err
 }
 

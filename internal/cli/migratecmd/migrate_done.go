@@ -28,12 +28,14 @@ func (m *migration) printResult(ctx context.Context, run runstate.Record) {
 	if err == nil {
 		v, err = m.check(ctx, seen)
 	}
+
 	fmt.Fprintln(m.s.Out)
 	if err != nil {
 		why := fmt.Sprintf("Muster could not check whether the cluster is ready for kOps %s (%s). Repeat the check:", kops.FirstReleaseWithoutGossip, humanize.FirstLine(err))
 		m.printRun(ctx, run, "", []task{newTask(why, m.again())})
 		return
 	}
+
 	m.printDone(ctx, v, &run)
 }
 
@@ -44,6 +46,7 @@ func (m *migration) printDone(ctx context.Context, v verdict.Verdict, last *runs
 		m.printRun(ctx, *last, readiness, upgrade)
 		return
 	}
+
 	fmt.Fprintf(m.s.Out, "Nothing to migrate: %s does not use gossip.\n%s", m.Name, readiness)
 	printTasks(m.s.Out, m.s.Width(), upgrade)
 }
@@ -54,6 +57,7 @@ func (m *migration) describeUpgrade(v verdict.Verdict, viaTerraform bool) (readi
 	if release, err := kops.ParseAnyRelease(v.Input.Version); err == nil && !release.Has(kops.Gossip) {
 		return "", nil
 	}
+
 	r := audit.ReadyFor(v.Input, v.Report, kops.FirstReleaseWithoutGossip)
 	if !r.Ready {
 		for _, text := range r.Blockers {
@@ -64,6 +68,7 @@ func (m *migration) describeUpgrade(v verdict.Verdict, viaTerraform bool) (readi
 		}
 		return fmt.Sprintf("Not yet ready for kOps %s: see the tasks below.\n", r.Release), append(tasks, newTask("Check the cluster again:", m.again()))
 	}
+
 	tasks = []task{newTask(fmt.Sprintf("Read what kOps %s changes. Its update replaces the nodes again:", r.Release), m.Shell().Muster("audit cluster").Add("--ready-for %s", r.Release))}
 	spec := v.Input.Manifest.Spec
 	t := spec.WithOverrides(m.reader().WithKops(""))
@@ -76,9 +81,11 @@ func (m *migration) describeUpgrade(v verdict.Verdict, viaTerraform bool) (readi
 	default:
 		tasks = append(tasks, newTask(fmt.Sprintf("Preview the upgrade with kOps %s, and then add --yes to apply it:", r.Release), m.Shell().Kops("reconcile cluster")))
 	}
+
 	if v.Input.Spec.Size(cluster.RoleControlPlane) == 1 { // see package rollout
 		tasks[len(tasks)-1].note = "If kOps waits for an add-on's Pending pod, scale its old ReplicaSet to 0."
 	}
+
 	return fmt.Sprintf("Ready for kOps %s: Muster has found nothing that blocks the upgrade.\n", r.Release), tasks
 }
 
@@ -108,15 +115,18 @@ func (m *migration) printRun(ctx context.Context, run runstate.Record, readiness
 		fmt.Fprintln(w, "The API has a new address.")
 		tasks = append(tasks, newTask("Replace every kubeconfig that still has the old address:", m.Shell().ExportKubeconfig()))
 	}
+
 	fmt.Fprint(w, readiness)
 	tasks = append(tasks, m.restoreEditsTasks(account, run.ID)...)
 	if editsSpec(p, run.Plan.Steps) || len(account.Kept) > 0 {
 		tasks = append(tasks, m.copySpecChangesTask())
 	}
+
 	tasks = append(tasks, newTask(fmt.Sprintf("Switch your pipelines to kOps %s or later, and enable them again.", p.Release())))
 	if notice := m.describeEtcdPin(ctx, m.store); notice != "" {
 		tasks = append(tasks, newTask(notice))
 	}
+
 	tasks = append(tasks, upgrade...)
 
 	left := m.findGossipLeftovers(ctx, reconcile.Result{Ended: runstate.EndedDone}, p)
@@ -130,6 +140,7 @@ func printMeasurements(w io.Writer, run runstate.Record) {
 		fmt.Fprintf(w, "The duration and the API's availability are unknown: %s\n", humanize.FirstLine(err))
 		return
 	}
+
 	fmt.Fprintf(w, "The migration replaced %s in %s.\n%s\n", humanize.Count(r.Replacements.Total, "node"), formatRunTime(r.Took), r.DescribeAvailability())
 	printWorkloads(w, r.Workloads)
 }

@@ -42,14 +42,17 @@ func newPrompt(planText string, cautions []caution, width, rows int) prompt {
 	slices.SortStableFunc(cautions, func(a, b caution) int {
 		return cmp.Compare(slices.Index(audit.Severities(), b.severity), slices.Index(audit.Severities(), a.severity))
 	})
+
 	free := rows - strings.Count(planText, "\n") - 2 // the heading has an empty line above it
 	for _, c := range cautions {
 		p.shown = append(p.shown, fittedCaution{c, min(len(c.fold(width)), rowsPerCaution)})
 		free -= p.shown[len(p.shown)-1].rows
 	}
+
 	if free < 0 {
 		free-- // for the line that counts the cautions above
 	}
+
 	for i := 0; free < 0 && i < len(p.shown)-1; {
 		if p.shown[i].staysOnScreen {
 			i++
@@ -58,11 +61,13 @@ func newPrompt(planText string, cautions []caution, width, rows int) prompt {
 		p.above, free = append(p.above, p.shown[i].caution), free+p.shown[i].rows
 		p.shown = slices.Delete(p.shown, i, i+1)
 	}
+
 	for i := len(p.shown) - 1; i >= 0; i-- {
 		if c := &p.shown[i]; len(c.fold(width))-c.rows <= free {
 			free, c.rows = free-(len(c.fold(width))-c.rows), len(c.fold(width))
 		}
 	}
+
 	return p
 }
 
@@ -92,6 +97,7 @@ func (p prompt) print(w io.Writer) {
 	if len(p.above) > 0 {
 		fmt.Fprintf(w, "  - %s above the plan. Scroll up to read them all.\n", console.Count(len(p.above), "more warning is", "more warnings are"))
 	}
+
 	for _, c := range p.shown {
 		prefix := "  - "
 		if c.severity.AtLeast(audit.High) {
@@ -118,10 +124,12 @@ func describePlan(file plan.File, width int) string {
 	h := file.Headline()
 	headline := fmt.Sprintf("%s, about %s, %s", h.DescribeModes(), humanize.Minutes(max(h.Minutes, 1)), h.DescribeDowntime())
 	fmt.Fprintf(&b, "PLAN  %s\n", strings.Join(console.FillParagraph(headline, width-len("PLAN  ")), "\n      "))
+
 	var rows [][]string
 	for i, s := range stagesOf(file.StepsToRun()) {
 		rows = append(rows, []string{fmt.Sprintf("%d. %s", i+1, s.name), humanize.Minutes(s.minutes()), s.summary(file.Problem, h.NoRollback)})
 	}
+
 	console.FoldRowsTo(&b, rows, width)
 	return b.String()
 }

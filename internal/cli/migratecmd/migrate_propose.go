@@ -43,27 +43,34 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 		return err
 	}
 	defer r.Close()
+
 	d, err := m.previewOrRefuse(ctx, r)
 	if err != nil {
 		return err
 	}
+
 	account, err := r.Account()
 	if err != nil {
 		return err
 	}
+
 	w := m.s.Out
 	if !onlyShows && !m.yes {
 		w = besideQuestion(m.s)
 	}
+
 	p := proposal{seen: seen, verdict: *cmp.Or(r.Verdict(), &v), preview: d, account: account, listsSteps: m.verbose && (onlyShows || m.hasAnswered)}
 	m.printProposal(ctx, w, p)
+
 	if len(missing) > 0 {
 		return console.Usagef("%s", describeMissingKops(missing))
 	}
+
 	why, ready := d.verdict()
 	if !ready {
 		d.printReadiness(w)
 	}
+
 	switch {
 	case !ready && len(d.Missing) > 0:
 		return console.Usagef("%s", why)
@@ -77,6 +84,7 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 		m.endDryRun(seen, file, d.Denied, d.Upgrade.Denied)
 		return nil
 	}
+
 	r.start = m.startCommand(file)
 	if m.yes {
 		return m.proceed(ctx, r, r.Consent())
@@ -84,9 +92,11 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 	if agreed, err := m.askDespiteUntestedCloud(ctx, file.Problem); !agreed {
 		return err
 	}
+
 	if agreed, err := askForName(ctx, m.s, m.Name, "start"); !agreed {
 		return err
 	}
+
 	return m.proceed(ctx, r, r.ConsentTo(d.Preview))
 }
 
@@ -97,17 +107,21 @@ func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) 
 	if usesTerraformOutsideAWS(file.Problem) {
 		rows -= 2 // for another question
 	}
+
 	screen := newPrompt(describePlan(file, width)+describeSideEffects(p.verdict, width), append(m.cautionsOfThisCall(p), m.cautionsOf(p.verdict, file, p.seen.Nodes)...), width, rows)
 	if p.listsSteps {
 		d.printSteps(w, width)
 	}
+
 	findings.PrintApplications(w, width, p.verdict.Report)
 	findings.PrintWarnings(w, width, p.verdict.Report, p.verdict.Warnings())
 	screen.printOmitted(w)
 	fmt.Fprintln(w)
+
 	if _, ready := d.verdict(); ready { // otherwise it is the last thing to read
 		d.printReadiness(w)
 	}
+
 	if !p.listsSteps {
 		details := m.again().Add("--dry-run -v")
 		if m.hasAnswered {
@@ -116,6 +130,7 @@ func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) 
 		fmt.Fprintf(w, "To see every command, %s on the upgrade, and %s not checked:\n  %s\n",
 			humanize.Count(len(d.Upgrade.Expect), "note"), humanize.Count(len(d.Upgrade.NotChecked), "thing"), details)
 	}
+
 	m.printWayToNextKops(ctx, w, p.seen, p.verdict)
 	screen.print(w)
 	fmt.Fprintln(w)
@@ -129,11 +144,14 @@ func (m *migration) cautionsOfThisCall(p proposal) (all []caution) {
 	if failing := p.preview.Failing; len(failing) > 0 && !slices.ContainsFunc(p.verdict.Warnings(), func(f audit.Finding) bool { return f.ID == "MU714" }) {
 		add("the cluster does not pass validation: " + strings.Join(lists.Map(failing, journal.Failure.String), "; "))
 	}
+
 	for _, text := range m.warnings {
 		add(text)
 	}
+
 	if !p.account.IsZero() {
 		all = append(all, m.cautionAboutDecisions(p.account))
 	}
+
 	return all
 }

@@ -36,6 +36,7 @@ func (m *migration) askOrRefuse(ctx context.Context, v verdict.Verdict) error {
 	if len(questions) == 0 || !asks {
 		return m.refuse(v)
 	}
+
 	fmt.Fprintf(m.s.Err, "\nMuster has %s about what the migration would change. Nothing is changed until you confirm the plan.\n", humanize.Count(len(questions), "question"))
 	var kept []change.Question
 	for i, q := range questions {
@@ -60,10 +61,12 @@ func (m *migration) askOrRefuse(ctx context.Context, v verdict.Verdict) error {
 			}
 		}
 	}
+
 	fmt.Fprintln(m.s.Err, "\nChecking the cluster with your answers.")
 	if err := m.keep(ctx, v, kept); err != nil {
 		return err
 	}
+
 	m.hasAnswered = true
 	return errAnswered
 }
@@ -91,15 +94,18 @@ func printQuestion(w io.Writer, width int, q change.Question) (answers []string)
 		console.PrintAdvice(w, width, fmt.Sprintf("%-*s", len(changeAnswer), answer), text...)
 		answers = append(answers, answer)
 	}
+
 	for _, s := range q.Statements() {
 		console.PrintAdvice(w, width, s.ID+" ", s.Text)
 		for _, item := range s.Items {
 			console.PrintAdvice(w, width, fmt.Sprintf("%*s", len(changeAnswer), "-"), item)
 		}
 	}
+
 	for _, remark := range q.Remarks {
 		console.PrintAdvice(w, width, strings.Repeat(" ", len(changeAnswer)), remark+".")
 	}
+
 	fmt.Fprintln(w)
 	edit := q.DescribeEdit()
 	switch {
@@ -111,9 +117,11 @@ func printQuestion(w io.Writer, width int, q change.Question) (answers []string)
 	case q.CanKeep():
 		offer(keepAnswer, "Keep today's state. Every update of this run leaves all resources of the type "+q.LeaveAlone+" alone. Your own updates will not.")
 	}
+
 	if q.CanChange {
 		offer(changeAnswer, describeChangeAnswer(q))
 	}
+
 	offer(stopAnswer, "Stop, and change nothing.")
 	return answers
 }

@@ -27,6 +27,7 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 	if err := m.checkPlanFlags(at.record); err != nil {
 		return err
 	}
+
 	_, unfinished := at.status.Next()
 	switch {
 	case at.status.Lock.Held(view.AsOf):
@@ -45,14 +46,17 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 		return console.Refusef("run %s was rolled back to step %d, so --yes does not continue it; nothing was changed. To migrate again: %s",
 			at.record.ID, at.status.Pass.After, m.resumeAfterRollbackCommand())
 	}
+
 	if m.yes && view.stop.Cause == runstate.CauseWorkload { // the operator has read that stop, and has decided
 		view.printHeadline(m.s.Out)
 	} else {
 		view.printFacts(besideQuestion(m.s))
 	}
+
 	if err := m.findKopsToResume(ctx, at.history); err != nil {
 		return err
 	}
+
 	return m.askAndProceed(ctx, view)
 }
 
@@ -60,6 +64,7 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 func (m *migration) checkPlanFlags(run runstate.Record) error {
 	ask, _ := m.planFlags.Options(cluster.None) // parse has checked them
 	was := run.Plan.Problem.Options()
+
 	differs := map[string]bool{
 		"via": ask.Via != run.Plan.Problem.Via, cmdflags.ToKopsFlag: ask.ToKops != was.ToKops,
 		"endpoints": ask.Endpoints != was.Endpoints, "no-bridge": ask.NoTemporaryChanges != was.NoTemporaryChanges,
@@ -69,9 +74,11 @@ func (m *migration) checkPlanFlags(run runstate.Record) error {
 			return console.Usagef("run %s was not planned with %s; leave out that flag to continue the run, or roll it back first", run.ID, repeatFlag(m.cmd.Flag(flag)))
 		}
 	}
+
 	if ask.MaxAway != was.MaxAway && m.cmd.Flags().Changed("max-away") {
 		console.Warnf(m.s.Err, "the run has its plan already, so --max-away has no effect; to change the limit: %s", m.Shell().Muster("reconcile limit").Add("--max-away %s", ask.MaxAway))
 	}
+
 	return nil
 }
 
@@ -83,13 +90,16 @@ func (m *migration) showWithoutChange(ctx context.Context, view statusView) erro
 			return err
 		}
 		defer r.Close()
+
 		d, err := m.previewOrRefuse(ctx, r)
 		if err != nil {
 			return err
 		}
+
 		d.printSteps(m.s.Out, m.s.Width())
 		fmt.Fprintln(m.s.Out)
 	}
+
 	view.print(m.s.Out)
 	switch view.State {
 	case journal.StateAwaitingApproval, journal.StateAwaitingManual, journal.StatePaused:
@@ -97,6 +107,7 @@ func (m *migration) showWithoutChange(ctx context.Context, view statusView) erro
 	case journal.StateStopped:
 		return errors.New("") // the status has said why
 	}
+
 	return nil
 }
 
@@ -107,26 +118,33 @@ func (m *migration) findKopsToResume(ctx context.Context, h runner.History) erro
 	if !runsKops(file.Problem) {
 		return nil
 	}
+
 	seen, err := runner.ReadCluster(ctx, m.store, m.Name)
 	if err != nil {
 		return err
 	}
+
 	wanted := []wantedKops{kopsToMigrate(file.Problem.Release(), seen.Version)}
 	noRollback := file.Headline().NoRollback
+
 	canRollBack := noRollback == 0 || h.Status.Reached < noRollback
 	if canRollBack && file.KopsVersion() != "" {
 		wanted = append(wanted, kopsToRollBack(file.KopsVersion()))
 	}
+
 	missing, err := m.findKops(ctx, m.s, readLocalFlags(file), wanted...)
 	if len(missing) == 0 || ctx.Err() != nil {
 		return err
 	}
+
 	if err == nil {
 		err = console.Usagef("%s", describeMissingKops(missing))
 	}
+
 	if missing[0].flag == kopsFlag {
 		return err
 	}
+
 	console.Warnf(m.s.Err, "%v", err)
 	return nil
 }
@@ -135,6 +153,7 @@ func (m *migration) findKopsToResume(ctx context.Context, h runner.History) erro
 func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
 	h := view.at.history // as it was shown, whatever happens while the question is open
 	approves := h.Status.IsAwaitingApproval() && view.State == journal.StateAwaitingApproval
+
 	// --yes neither approves a step nor ends a pause. Without a terminal, the run itself says that it waits.
 	needsAnswer := !m.yes || approves || h.Status.Control.Paused != nil
 	asks := needsAnswer && question.CanAsk(m.s)
@@ -149,20 +168,25 @@ func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
 			return m.postponed()
 		}
 	}
+
 	r, err := m.open(runner.Request{History: h, Direction: journal.Forward})
 	asksAgain := errors.Is(err, errAnswered)
+
 	for errors.Is(err, errAnswered) {
 		r, err = m.open(runner.Request{History: h, Direction: journal.Forward})
 	}
+
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+
 	if asksAgain {
 		if agreed, err := question.Confirm(ctx, m.s, "Continue with these answers?"); !agreed {
 			return cmp.Or(err, m.postponed())
 		}
 	}
+
 	consent := r.Consent()
 	if asks {
 		consent.Pause = h.Status.Control.Paused
@@ -170,6 +194,7 @@ func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
 	if asks && approves {
 		consent.Approval = new(atTheKeyboard(lock.Self()))
 	}
+
 	return m.proceed(ctx, r, consent)
 }
 
@@ -187,6 +212,7 @@ func (m *migration) askToContinue(ctx context.Context, view statusView, approves
 	if view.canRollBack() {
 		choices = []string{question.Yes, question.Rollback, question.Later}
 	}
+
 	answer, err = question.Choose(ctx, m.s, text, choices...)
 	if err == nil && answer != question.Later {
 		err = awaitLoginIfEnded(ctx, m.s, true) // the question may have been open for days
@@ -212,24 +238,29 @@ func (m *migration) proceed(ctx context.Context, r openRun, consent runner.Conse
 
 	asks := result.Prompt != nil && cfg.EndForApproval
 	migrated := result.Ended == runstate.EndedDone && cfg.Plan.Problem.To == cluster.None
+
 	hasMoreToShow := asks || migrated
 	if err != nil || !hasMoreToShow {
 		return m.finish(ctx, m.s, r, result, err)
 	}
+
 	at, err := m.readRunState(ctx, m.s)
 	if err != nil {
 		return &reconcile.UnfinishedError{Err: err}
 	}
+
 	if migrated {
 		m.printResult(ctx, at.record)
 		return nil
 	}
+
 	view, err := m.viewStatus(ctx, m.s, at)
 	if err == nil {
 		fmt.Fprintln(m.s.Out)
 		view.printFacts(besideQuestion(m.s))
 		err = m.askAndProceed(ctx, view)
 	}
+
 	return asUnfinished(err)
 }
 
@@ -238,14 +269,17 @@ func (m *migration) rollBack(ctx context.Context, file plan.File) error {
 	if err := m.flags.changeDirection(); err != nil {
 		return err
 	}
+
 	h, err := runner.ReadHistory(ctx, m.store, file)
 	if err != nil {
 		return err
 	}
+
 	r, err := m.open(runner.Request{History: h, Direction: journal.Back})
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+
 	return m.askAndRollBack(m.cmd, m.s, r, m.postponed)
 }

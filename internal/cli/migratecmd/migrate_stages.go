@@ -30,6 +30,7 @@ func stagesOf(steps []plan.Planned) []stage {
 	workers = max(workers, 0)
 	controlPlane := endOfReplacement(steps, workers, cluster.RoleNode)
 	cleanUp := endOfReplacement(steps, controlPlane, cluster.RoleControlPlane)
+
 	return slices.DeleteFunc([]stage{
 		{"Prepare", steps[:workers]}, {"Workers", steps[workers:controlPlane]}, {"Control plane", steps[controlPlane:cleanUp]}, {"Clean up", steps[cleanUp:]},
 	}, func(s stage) bool { return len(s.steps) == 0 })
@@ -48,6 +49,7 @@ func (s stage) summary(p plan.Problem, noRollback int) string {
 			phrases = append(phrases, phrase)
 		}
 	}
+
 	replaced := 0
 	for _, step := range s.steps {
 		add(step.NeedsApproval, "wait for your approval")
@@ -59,6 +61,7 @@ func (s stage) summary(p plan.Problem, noRollback int) string {
 		}
 		add(step.Number == noRollback, "no rollback afterwards")
 	}
+
 	return strings.Join(phrases, "; ")
 }
 

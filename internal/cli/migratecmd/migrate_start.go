@@ -37,10 +37,12 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 	if err := m.flags.CheckOverrides(seen.Features.Spec); err != nil {
 		return err
 	}
+
 	v, err := m.check(ctx, seen)
 	if err == nil && v.IsUnknown() && v.ExportLacksKops {
 		v, err = m.checkWithDownloadedKops(ctx, seen, v)
 	}
+
 	if err != nil {
 		return err
 	}
@@ -53,16 +55,20 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 		m.printDone(ctx, v, last)
 		return m.checkReachedKops(last, seen.Version)
 	}
+
 	fmt.Fprintf(m.s.Out, "%s: DNS mode %s, last updated by kOps %s\n", m.Name, plan.DNSMode(v.Report.DNSMode), console.OrNotSet(seen.Version))
 	m.mentionRollback(last)
+
 	chosen, err := m.makeChoices(ctx, seen, v)
 	if err != nil {
 		return err
 	}
+
 	missing, err := m.findKops(ctx, m.s, localFlags{}, kopsToStart(v.Problem.Release(), seen.Version)...)
 	if err != nil {
 		return err
 	}
+
 	// Audit again if the plan has changed, or so that the advice, also that of kOps's previews, names the kOps that was just found.
 	adviceLacksKops := m.flags.KopsBefore != "" && v.Report.MissingKops != ""
 	if chosen || adviceLacksKops {
@@ -71,14 +77,17 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 			return err
 		}
 	}
+
 	for {
 		if err := m.proposeOrAsk(ctx, seen, v, runs, missing); !errors.Is(err, errAnswered) {
 			return err
 		}
+
 		seen, err = m.observeWithAnswers(ctx)
 		if err != nil {
 			return err
 		}
+
 		v, err = m.check(ctx, seen)
 		if err != nil {
 			return err
@@ -92,6 +101,7 @@ func (m *migration) proposeOrAsk(ctx context.Context, seen *observe.Cluster, v v
 		m.addDriftOfFixes(ctx, seen, &v)
 		return m.askOrRefuse(ctx, v)
 	}
+
 	v.Plan.BinaryVersion = daemon.Version()
 	unbegun := runner.History{Plan: plan.NewFile(v.Plan, v.Facts), Position: runner.Position{Runs: runs}}
 	return m.propose(ctx, seen, v, unbegun, missing)
@@ -126,6 +136,7 @@ func (m *migration) mentionRollback(last *runstate.Record) {
 	if last == nil {
 		return
 	}
+
 	if at, err := last.Status(lock.State{}); err == nil && at.Over != runstate.EndedDone {
 		end := last.Entries[len(last.Entries)-1]
 		m.undone = fmt.Sprintf("run %s %s", last.ID, reconcile.DescribeOver(at.Over))
@@ -137,10 +148,12 @@ func (m *migration) mentionRollback(last *runstate.Record) {
 func (m *migration) checkReachedKops(last *runstate.Record, version string) error {
 	ask, _ := m.planOptions() // parse has checked them
 	has, err := kops.ParseAnyRelease(version)
+
 	isEarlier := err == nil && has < ask.ToKops
 	if isEarlier && hasMigratedToNone(last) {
 		return console.Usagef("--%s %s, but run %s has migrated the cluster with kOps %s; upgrade it with kOps itself, as shown above", cmdflags.ToKopsFlag, ask.ToKops, last.ID, has)
 	}
+
 	return nil
 }
 
@@ -154,6 +167,7 @@ func kopsToStart(with kops.Release, last string) []wantedKops {
 	case release.TooOld():
 		return nil
 	}
+
 	return []wantedKops{kopsToMigrate(with, last), kopsToRollBack(last)}
 }
 
@@ -192,6 +206,7 @@ func (m *migration) checkWithDownloadedKops(ctx context.Context, seen *observe.C
 func (m *migration) refuse(v verdict.Verdict) error {
 	findings.WarnOfOtherSubjects(m.s.Err, m.accepted, v.Report.Findings)
 	findings.PrintBlockers(m.s.Out, m.s.Width(), v.Report)
+
 	switch {
 	case len(v.Blockers) > 0: // which the rest of the function explains
 	case v.Report.ByHand:
@@ -201,23 +216,29 @@ func (m *migration) refuse(v verdict.Verdict) error {
 	default:
 		return console.Usagef("could not read %s%s", strings.Join(v.Unread, "; "), m.describeMissingAccess(m.cmd.Context(), v))
 	}
+
 	for _, what := range v.Unread {
 		console.PrintAdvice(m.s.Out, m.s.Width(), "unknown", what)
 	}
+
 	findings.PrintApplications(m.s.Out, m.s.Width(), v.Report)
 	ofPods := slices.DeleteFunc(v.Warnings(), func(f audit.Finding) bool { return !f.IsAboutPods() }) // to be fixed in the same go
 	findings.PrintWarnings(m.s.Out, m.s.Width(), v.Report, ofPods)
 	fmt.Fprintln(m.s.Out)
+
 	if f, ok := lists.Find(v.Blockers, audit.Finding.IsDrift); ok && slices.ContainsFunc(v.Blockers, audit.Finding.FixRunsAnUpdate) {
 		fmt.Fprintf(m.s.Out, "Fix %s first: another fix runs an update, which would make those changes.\n", f.ID)
 	}
+
 	acceptingHelps := func(f audit.Finding) bool { return f.IsForTheOperatorToJudge() && !f.IsImpossible }
 	if f, ok := lists.Find(v.Blockers, acceptingHelps); ok {
 		fmt.Fprintf(m.s.Out, "To let such a change happen, accept it with --accept; see: %s\n", findings.ExplainCommand(f))
 	}
+
 	again := m.againWith(v.KopsInstead())
 	if m.dryRun {
 		again = again.Add("--dry-run")
 	}
+
 	return console.Refusef("%s; nothing was changed. Fix that, then run: %s", humanize.Count(len(v.Blockers), "blocker"), again)
 }

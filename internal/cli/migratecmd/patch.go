@@ -24,6 +24,7 @@ func NewPatch(s console.Streams) *cobra.Command {
 
 ` + console.ExitCodes,
 	}
+
 	cmd.AddCommand(newPatchTerraform(s))
 	return cmd
 }
@@ -62,6 +63,7 @@ kops update cluster --target=terraform, before terraform apply.
 			return addLoadBalancerAddressesToTerraform(cmd.Context(), s, args[0], yes)
 		},
 	}
+
 	cmd.Flags().BoolVar(&yes, "yes", false, "write the changes without asking")
 	return cmd
 }
@@ -71,10 +73,12 @@ func addLoadBalancerAddressesToTerraform(ctx context.Context, s console.Streams,
 	if err != nil {
 		return console.UsageError{Err: err}
 	}
+
 	spec, err := dir.Cluster()
 	if err != nil {
 		return console.UsageError{Err: console.FirstError(err)}
 	}
+
 	seen := &observe.Cluster{Spec: spec}
 	if err := statestore.ObserveCloud(ctx, s, seen, statestore.CloudTimeout); err != nil {
 		return err
@@ -82,32 +86,39 @@ func addLoadBalancerAddressesToTerraform(ctx context.Context, s console.Streams,
 	if seen.Cloud == nil {
 		return fmt.Errorf("read the load balancer of %s: %s", spec.Name, seen.CloudError)
 	}
+
 	lb, err := terraform.BalancerOf(seen.Cloud)
 	if err != nil {
 		return err
 	}
+
 	changes, err := dir.Complete(lb)
 	if err != nil {
 		return console.UsageError{Err: err}
 	}
+
 	if len(changes) == 0 {
 		fmt.Fprintf(s.Err, "nothing to change: %s has the load balancer's addresses\n", path)
 		return nil
 	}
+
 	for _, c := range changes {
 		if _, err := fmt.Fprint(s.Out, dir.Diff(c)); err != nil {
 			return err // never write a change that could not be shown
 		}
 	}
+
 	if agreed, err := statestore.Confirm(ctx, s, yes); !agreed || err != nil {
 		return err
 	}
 	if err := dir.Write(changes); err != nil {
 		return err
 	}
+
 	for _, c := range changes {
 		fmt.Fprintf(s.Err, "wrote %s\n", dir.FilePath(c.Name))
 	}
+
 	fmt.Fprintln(s.Err, "next: terraform apply, with the -target flags of the plan's step; run this command again after each kops update cluster")
 	return nil
 }

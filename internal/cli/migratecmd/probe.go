@@ -53,12 +53,14 @@ before every call. A response of 401 or 403 counts as a success.`,
 			return runProbe(cmd.Context(), s, cfg)
 		},
 	}
+
 	f := cmd.Flags()
 	f.StringVar(&o.serverName, "server-name", "", "`name` that the server's certificate must have")
 	f.StringVar(&o.ca, "ca", "", "`file` with the CA certificates that verify the server")
 	f.StringVar(&o.hosts, "hosts-file", "/etc/hosts", "hosts `file` in which to look up the server name")
 	f.StringArrayVar(&o.targets, "target", nil, "what to probe, as `PATH=ADDRESS:PORT`, where PATH is a label; PATH=:PORT takes the address from the hosts file; repeatable")
 	f.DurationVar(&o.interval, "interval", 100*time.Millisecond, "pause between two calls to a target; a failed call is repeated after 20 ms")
+
 	return cmd
 }
 
@@ -75,14 +77,17 @@ func (o *probeOptions) config(ctx context.Context, s console.Streams) (probe.Con
 	case o.interval < minInterval:
 		return cfg, console.Usagef("--interval %v; want %v or more", o.interval, minInterval)
 	}
+
 	pem, err := s.ReadText(ctx, o.ca)
 	if err != nil {
 		return cfg, console.Usagef("--ca: %w", err)
 	}
+
 	cfg.Roots = x509.NewCertPool()
 	if !cfg.Roots.AppendCertsFromPEM(pem) {
 		return cfg, console.Usagef("--ca %s: the file has no certificate", o.ca)
 	}
+
 	for _, text := range o.targets {
 		t, err := parseProbeTarget(text)
 		if err != nil {
@@ -90,6 +95,7 @@ func (o *probeOptions) config(ctx context.Context, s console.Streams) (probe.Con
 		}
 		cfg.Targets = append(cfg.Targets, t)
 	}
+
 	return cfg, nil
 }
 
@@ -99,16 +105,19 @@ func parseProbeTarget(text string) (probe.Target, error) {
 	if !ok || path == "" || err != nil {
 		return probe.Target{}, console.Usagef("--target %q; want PATH=ADDRESS:PORT or PATH=:PORT", text)
 	}
+
 	number, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || number == 0 {
 		return probe.Target{}, console.Usagef("--target %q: port %q; want 1 to 65535", text, port)
 	}
+
 	t := probe.Target{Path: probe.Path(path), Port: uint16(number)}
 	if addr, err := netip.ParseAddr(host); err == nil {
 		t.Addr = netip.AddrPortFrom(addr, t.Port)
 	} else {
 		t.Host = host
 	}
+
 	return t, nil
 }
 

@@ -69,12 +69,14 @@ approval or is paused (exit 3).
 			return o.runPlan(cmd, s, journal.Forward, "")
 		},
 	}
+
 	o.Flags.AddTo(cmd)
 	o.addPlanFlags(cmd)
 	o.addAcceptFlag(cmd)
 	o.toKops.AddTo(cmd, "refuse a plan that is not for this `release` of kOps")
 	o.addExecutorFlags(cmd)
 	groupFlags(cmd)
+
 	return cmd
 }
 
@@ -99,6 +101,7 @@ lab up has started. The lock and the journal are kept in the lab's directory.
 			return o.runPlan(cmd, s, journal.Forward, "")
 		},
 	}
+
 	cmd.Flags().StringVar(&o.Dir, "dir", labctl.DefaultDir(), "the lab's `directory`")
 	o.addPlanFlags(cmd)
 	return cmd
@@ -128,11 +131,13 @@ If another process is running the plan, it aborts after its current action.
 			return o.runPlan(cmd, s, journal.Abort, "")
 		},
 	}
+
 	o.runFlags.AddTo(cmd)
 	o.addCommonFlags(cmd)
 	o.addExecutorFlags(cmd)
 	cmd.Flags().StringVar(&why, "why", "", "the `reason`, for the journal")
 	groupFlags(cmd)
 	console.ShortHelp(cmd, "state", "yes", "why", "context")
+
 	return cmd
 }

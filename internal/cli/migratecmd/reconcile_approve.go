@@ -30,6 +30,7 @@ func NewApprove(s console.Streams) *cobra.Command {
 			case !named:
 				return at.approveCurrent(ctx, s, w)
 			}
+
 			step, err := at.status.StepToApprove(name)
 			switch {
 			case err != nil:
@@ -39,8 +40,10 @@ func NewApprove(s console.Streams) *cobra.Command {
 			case at.hasStarted(step):
 				return "", console.Usagef("step %d has already started; to stop before its next action: %s", step.Number, at.hints.Muster("reconcile pause"))
 			}
+
 			return at.withdraw(ctx, []plan.Planned{step})
 		})
+
 	cmd.Long = `approve approves the step at which a run waits for approval. With --step it
 approves that step and no other, also ahead of time. Use --step in scripts, and
 when several operators watch a run. Approving a step twice changes nothing.
@@ -51,6 +54,7 @@ when several operators watch a run. Approving a step twice changes nothing.
 
 muster status lists the approvals of steps that have not started.
 --withdraw without --step withdraws all of them.`
+
 	cmd.Flags().StringVar(&name, "step", "", "the `step`, by number or ID (default: the one that the run waits at)")
 	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "withdraw the approval of a step that has not started")
 	return cmd
@@ -70,6 +74,7 @@ func (at runState) approveCurrent(ctx context.Context, s console.Streams, w runs
 	if next, _ := st.Next(); st.IsAwaitingApproval() {
 		return at.approve(ctx, s, next, w)
 	}
+
 	var advice string
 	switch {
 	case st.Ended == runstate.EndedStopped:
@@ -77,13 +82,16 @@ func (at runState) approveCurrent(ctx context.Context, s console.Streams, w runs
 	case !at.isRunning():
 		advice = "; it is not running, see: " + at.hints.Status().String()
 	}
+
 	if later, ok := st.NextUnapproved(); ok {
 		advice += fmt.Sprintf("; to approve step %d (%s%s) ahead of time: %s", later.Number, later.ID, irreversibleNotice(later.Irreversible), at.hints.Approve(later.Number))
 	}
+
 	last, ok := st.LastApproved()
 	if !ok {
 		return "", console.Usagef("run %s of %s is not waiting for approval%s", st.Run, st.Cluster, advice)
 	}
+
 	return fmt.Sprintf("nothing changed: step %d is already approved, and the run is not waiting for approval%s", last.Number, advice), nil
 }
 
@@ -132,6 +140,7 @@ func (at runState) withdraw(ctx context.Context, steps []plan.Planned) (message 
 			}
 		}
 	})
+
 	return cmp.Or(strings.Join(withdrawn, "; "), "nothing changed: there is no approval to withdraw") + caveat, err
 }
 

@@ -98,21 +98,26 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 	if err != nil {
 		return out, err
 	}
+
 	// The lock comes first: once it is seen free, the journal has how its owner ended.
 	inspecting, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
+
 	l, err := lock.Inspect(inspecting, out.store, runstate.LockKey(f.Name))
 	if err != nil {
 		return out, err
 	}
+
 	out.record, err = f.Current(ctx, out.store)
 	if err != nil {
 		return out, err
 	}
+
 	local := readLocalFlags(out.record.Plan).flags
 	f.installedKops = verdict.NamedOrInstalledKops(ctx, runner.BackendsOf(ctx).Kops, f.State, slices.Concat(local[kopsFlag].Values, local[kopsBeforeFlag].Values)...)
 	f.omitsYes = question.CanAsk(s)
 	out.hints = f.commands()
+
 	out.status, err = out.record.Status(l)
 	if err != nil {
 		return out, err
@@ -123,10 +128,12 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 	if isUnfinishedMigration && !l.Alive(time.Now()) {
 		out.unsafe, _ = errors.AsType[*plan.FileError](out.record.Plan.Resumable(ctx, "plan "+st.Run, f.Shell(), st.Pass.Done))
 	}
+
 	runs, err := runner.CountRuns(ctx, out.store, f.Name)
 	if err != nil {
 		return out, err
 	}
+
 	out.history, err = runner.HistoryOf(out.record, runs)
 	f.runID = out.record.ID
 	flags := rememberedFlags(withLocalFlags(out.history))
@@ -162,6 +169,7 @@ func newControlCommand(s console.Streams, use, short string, action func(ctx con
 			if err := f.Resolve(cmd, args); err != nil {
 				return err
 			}
+
 			at, err := f.readRunState(cmd.Context(), s)
 			if err != nil {
 				return err
@@ -169,11 +177,13 @@ func newControlCommand(s console.Streams, use, short string, action func(ctx con
 			if at.status.Over != "" {
 				return console.Usagef("run %s of %s %s", at.status.Run, f.Name, reconcile.DescribeOver(at.status.Over))
 			}
+
 			ctx := cmd.Context()
 			message, err := action(ctx, at, runstate.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why})
 			if err != nil {
 				return err
 			}
+
 			switch {
 			case at.unsafe != nil:
 				message += "; but the run cannot be resumed; see: " + at.hints.Status().String()
@@ -187,13 +197,16 @@ func newControlCommand(s console.Streams, use, short string, action func(ctx con
 			case at.status.Lock.OwnerGone():
 				message += "; " + f.unlockAdvice()
 			}
+
 			if f.short && cmd.Name() == "pause" {
 				message += "\nTo end the pause: " + f.Shell().Muster("reconcile resume").String()
 			}
+
 			_, err = fmt.Fprintln(s.Out, message)
 			return err
 		},
 	}
+
 	f.AddTo(cmd)
 	cmd.Flags().StringVar(&why, "why", "", "the `reason`, for the journal")
 	return cmd
@@ -216,6 +229,7 @@ func newReconcileResume(s console.Streams) *cobra.Command {
 		case c.Paused == nil:
 			return "nothing changed: the run is not paused", nil
 		}
+
 		err := at.updateControl(ctx, func(c *runstate.Control) { c.Paused, c.Abort = nil, nil })
 		return message, err
 	})
@@ -230,13 +244,16 @@ func (o *reconcileOptions) requestAbort(ctx context.Context, s console.Streams, 
 	if at.status.Lock.OwnerGone() { // nobody is left to ask
 		return true, o.withAdvice(&lock.HeldError{State: at.status.Lock})
 	}
+
 	if !o.yes {
 		return true, console.Usagef("the run of %s is in progress, locked by %s; add --yes to abort it after its current action", at.status.Cluster, at.status.Lock)
 	}
+
 	w := runstate.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why}
 	if err := at.updateControl(ctx, func(c *runstate.Control) { c.Abort = &w }); err != nil {
 		return true, err
 	}
+
 	_, err = fmt.Fprintf(s.Out, "abort requested: %s will abort after its current action\n", at.status.Lock.Owner)
 	return true, err
 }
@@ -256,12 +273,15 @@ process that still runs notices the loss before its next action, and stops.
 			if err := f.Resolve(cmd, args); err != nil {
 				return err
 			}
+
 			st, err := f.Open(cmd.Context(), s)
 			if err != nil {
 				return err
 			}
+
 			ctx, cancel := context.WithTimeout(cmd.Context(), statestore.Timeout)
 			defer cancel()
+
 			key := runstate.LockKey(f.Name)
 			is, err := lock.Inspect(ctx, st, key)
 			if err != nil {
@@ -276,14 +296,17 @@ process that still runs notices the loss before its next action, and stops.
 			case !force:
 				return console.Usagef("%s is locked by %s; to remove the lock, add --force", f.Name, is)
 			}
+
 			was, err := lock.Break(ctx, st, key)
 			if err != nil {
 				return err
 			}
+
 			_, err = fmt.Fprintf(s.Out, "removed the lock of %s\n", was)
 			return err
 		},
 	}
+
 	f.AddTo(cmd)
 	cmd.Flags().BoolVar(&force, "force", false, "remove the lock even if its owner may still be running")
 	return cmd

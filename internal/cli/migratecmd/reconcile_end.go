@@ -43,6 +43,7 @@ func (o *reconcileOptions) withAdvice(err error) error {
 	case errors.As(err, &locked):
 		return fmt.Errorf("%s is %w; if that process no longer runs, wait for the lock to expire, or remove it: %s", o.Name, err, o.unlockCommand())
 	}
+
 	return err
 }
 
@@ -52,6 +53,7 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 	if o.output == "json" {
 		w = io.Discard
 	}
+
 	switch r.Ended {
 	case runstate.EndedNothing:
 		fmt.Fprintf(w, "nothing to do: %s\n", r.Why)
@@ -76,6 +78,7 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 			rows.Add("roll back", o.commands().PreviewRollback())
 			rows.AddCommands("plan again", o.replanCommand(cfg.Plan.Problem))
 			fmt.Fprintf(w, "The run's other changes, up to step %d, were not undone.\n%s\n", r.Reached, rows)
+
 			if done := cfg.Plan.Steps[:min(r.Reached, len(cfg.Plan.Steps))]; cfg.Plan.Problem.Cloud == cluster.AWS && slices.ContainsFunc(plan.IDs(done), plan.StepID.Exposes) {
 				fmt.Fprint(w, "Until you have rolled back or migrated, run no update with a kOps before 1.36.\n"+
 					"It would turn cross-zone load balancing off, and the API's name could then lead\n"+
@@ -87,5 +90,6 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 	default:
 		return o.stopError(w, r, cfg)
 	}
+
 	return nil
 }

@@ -56,6 +56,7 @@ func newFlagMemory(cmd *cobra.Command) (*flagMemory, error) {
 			}
 		})
 	}
+
 	add(new(settings).gates.AddTo, true)
 	add(new(settings).addExecutorFlags, false)
 	return m, m.update()
@@ -67,14 +68,17 @@ func (m *flagMemory) update() error {
 	for _, f := range m.flags {
 		values[f.flag.Name] = f.values
 	}
+
 	var now settings
 	if err := cmdflags.Fill(now.addTo, values); err != nil {
 		return console.Usagef("the run's journal has an invalid %w; pass the flag again", err)
 	}
+
 	now.Route = cmp.Or(m.Route, new(kube.Route))
 	now.Remembered = runner.Remembered{Context: m.named(contextFlag).restored, Kops: m.named(kopsFlag).restored, KopsBefore: m.named(kopsBeforeFlag).restored}
 	now.gates.Dir = m.named(commandFlag).dir
 	m.settings = now
+
 	return nil
 }
 
@@ -99,14 +103,17 @@ func (m *flagMemory) restore(w io.Writer, h history, d journal.Direction) error 
 		if f.chosen || f.restored {
 			continue
 		}
+
 		from := h.Last()
 		if f.oneDirection {
 			from = h.LastIn(d)
 		}
+
 		var saved journal.Flag
 		if i := slices.IndexFunc(from.Flags, func(r journal.Flag) bool { return r.Name == f.flag.Name }); i >= 0 {
 			saved = from.Flags[i]
 		}
+
 		values := f.trustedValues(saved, h)
 		switch {
 		case len(values) > 0 && f.isMissingFile(values[0]):
@@ -123,6 +130,7 @@ func (m *flagMemory) restore(w io.Writer, h history, d journal.Direction) error 
 			f.lost = from.Direction == d || len(f.foreign) > 0
 		}
 	}
+
 	return m.update()
 }
 
@@ -132,15 +140,18 @@ func (m *flagMemory) confirmForeign(ctx context.Context, s console.Streams) erro
 	if args.IsZero() {
 		return nil
 	}
+
 	fmt.Fprintf(s.Err, "According to the state store, the run had: %s\n", args)
 	if agreed, err := question.Confirm(ctx, s, "These flags choose what Muster runs. Use them on this machine?"); !agreed {
 		return err
 	}
+
 	for _, f := range m.flags {
 		if len(f.foreign) > 0 {
 			f.restoreTo(f.foreign)
 		}
 	}
+
 	return m.update()
 }
 
@@ -159,11 +170,13 @@ func (m *flagMemory) checkComplete() error {
 	if args := m.foreignArgs(); !args.IsZero() {
 		return console.Usagef("according to the state store, the run had %s; such flags choose what Muster runs, so check them and pass them again", args)
 	}
+
 	for _, f := range m.flags {
 		if f.lost && len(f.values) == 0 { // otherwise this process still has it
 			return console.Usagef("the run had --%s, which is not stored in the state store because it may contain a secret; pass it again, or --%[1]s= to continue without it", f.flag.Name)
 		}
 	}
+
 	return nil
 }
 
@@ -199,12 +212,15 @@ func (m *flagMemory) save(local localFlags) (all []journal.Flag) {
 		case f.choosesProgram():
 			own[f.flag.Name] = localFlag{Values: saved.Values}
 		}
+
 		all = append(all, saved)
 	}
+
 	m.unsaved = local.update(own) != nil
 	if m.unsaved && len(m.named(commandFlag).values) > 0 {
 		m.named(commandFlag).lost = true
 	}
+
 	return all
 }
 
@@ -220,6 +236,7 @@ func (m *flagMemory) args(short bool) (args shell.Line) {
 			args = args.Add("%s", formatFlag(f.flag, f.portableValues()))
 		}
 	}
+
 	return args
 }
 
@@ -245,5 +262,6 @@ func (m *flagMemory) describeRestored() string {
 			all = append(all, formatFlag(f.flag, f.portableValues()).String())
 		}
 	}
+
 	return strings.Join(all, " ")
 }

@@ -33,6 +33,7 @@ func readLocalFlags(file plan.File) localFlags {
 	if readJSONFile(l.path, &l.flags) != nil {
 		clear(l.flags)
 	}
+
 	return l
 }
 
@@ -41,10 +42,12 @@ func (l localFlags) checks(key string) localFlag {
 	if saved := l.flags[key]; saved.Dir != "" { // and not another flag, by its name
 		return saved
 	}
+
 	var values []string // the cache may instead have a file for each key, which names no directory
 	if l.path == "" || readJSONFile(filepath.Join(filepath.Dir(l.path), filepath.Base(key)+".json"), &values) != nil {
 		return localFlag{}
 	}
+
 	return localFlag{Values: values}
 }
 
@@ -54,12 +57,14 @@ func (l localFlags) update(changes map[string]localFlag) error {
 	maps.Copy(all, l.flags)
 	maps.Copy(all, changes)
 	maps.DeleteFunc(all, func(_ string, f localFlag) bool { return len(f.Values) == 0 })
+
 	if len(all) == 0 && len(l.flags) == 0 {
 		return nil
 	}
 	if l.path == "" {
 		return errors.New("the user has no cache directory")
 	}
+
 	data, err := json.Marshal(all)
 	if err != nil {
 		return err
@@ -67,6 +72,7 @@ func (l localFlags) update(changes map[string]localFlag) error {
 	if err := os.MkdirAll(filepath.Dir(l.path), 0o700); err != nil {
 		return err
 	}
+
 	return os.WriteFile(l.path, data, 0o600)
 }
 

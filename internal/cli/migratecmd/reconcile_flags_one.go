@@ -76,6 +76,7 @@ func (f *rememberedFlag) trustedValues(saved journal.Flag, h history) []string {
 	case f.hasLocalDefault() && len(h.Starts) > 0, f.isPath() && saved.Name != "", slices.Equal(own, saved.Values): // paths differ between machines
 		return own
 	}
+
 	return nil
 }
 
@@ -88,6 +89,7 @@ func formatFlag(f *pflag.Flag, values []string) (args shell.Line) {
 			args = args.Add("--%s %s", f.Name, v)
 		}
 	}
+
 	return args
 }
 

@@ -36,16 +36,20 @@ func (o *reconcileOptions) findGossipLeftovers(ctx context.Context, r reconcile.
 	if !hasLeftGossip || p.Via == plan.Lab {
 		return l
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)
 	defer cancel()
+
 	api, err := kube.Open(o.api(ctx))
 	if err == nil {
 		defer api.Close()
 		l.Found, err = dependents.Leftovers(ctx, api)
 	}
+
 	if err != nil {
 		l.Unknown = humanize.Line(err.Error())
 	}
+
 	return l
 }
 
@@ -54,9 +58,11 @@ func (o *reconcileOptions) printGossipLeftovers(w io.Writer, l leftovers) {
 	if len(l.Found) > 0 {
 		fmt.Fprintln(w, "left over from gossip; kOps no longer uses these, so remove them unless your own workloads do:")
 	}
+
 	for _, found := range l.Found {
 		fmt.Fprintf(w, "  %s\n    %s\n", found.Object, found.RemovalAdvice(o.verifiedShell()))
 	}
+
 	if l.Unknown != "" {
 		fmt.Fprintf(w, "could not check for leftovers of gossip (muster explain MU329): %s\n", l.Unknown)
 	}
@@ -68,8 +74,10 @@ func remindOfKeptNodes(ctx context.Context, w io.Writer, result reconcile.Result
 	if result.Ended != runstate.EndedRolledBack || r.Config().To > 0 {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)
 	defer cancel()
+
 	if kept := r.DescribeKeptNodes(ctx); kept != "" {
 		fmt.Fprintln(w, kept)
 	}

@@ -26,9 +26,11 @@ Control-plane nodes are always replaced one at a time.
 
 In a fleet with --max-nodes-away, more workers than the fleet counts for this
 cluster are refused (exit 4) without --force.`
+
 	cmd.PreRunE = func(*cobra.Command, []string) error { return o.parseMaxAway() }
 	cmd.Flags().StringVar(&o.value, "max-away", "", "`amount` of workers in all instance groups together: a number, a percentage, or spec for the spec's rollingUpdate")
 	cmd.Flags().BoolVar(&o.force, "force", false, "allow more workers than the cluster's fleet counts for it")
+
 	return cmd
 }
 
@@ -42,10 +44,12 @@ func (o *limitOptions) parseMaxAway() (err error) {
 	if o.value == runstate.MaxAwayFromSpec {
 		return nil
 	}
+
 	o.amount, err = limit.ParseMaxAway(o.value)
 	if err != nil {
 		return console.Usagef("--max-away %q: %w, or spec", o.value, err)
 	}
+
 	return nil
 }
 
@@ -57,18 +61,22 @@ func (o *limitOptions) changeWorkerReplacementLimit(ctx context.Context, at runS
 	if via := at.record.Plan.Problem.Via; via != plan.Kops && !(runner.History{Starts: starts}).DrivesTerraform() {
 		return "", console.Usagef("run %s of %s was planned with --via %s, where --max-away does not apply", at.status.Run, at.status.Cluster, via)
 	}
+
 	value := o.value
 	if !o.amount.IsZero() {
 		value = o.amount.String()
 	}
+
 	groups, err := at.workerGroups(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	workers, away := 0, limit.Resolve(o.amount, groups).Total
 	for _, g := range groups {
 		workers += g.Size
 	}
+
 	away = min(away, workers)
 	var warning string
 	if share := at.status.Control.Fleet; share != nil && away > share.Workers {
@@ -78,6 +86,7 @@ func (o *limitOptions) changeWorkerReplacementLimit(ctx context.Context, at runS
 		}
 		warning = "; warning: " + counted + ", and may now exceed it"
 	}
+
 	err = at.updateControl(ctx, func(c *runstate.Control) { c.MaxAway = &runstate.MaxAwayRequest{Value: value, Request: w} })
 	return fmt.Sprintf("--max-away is now %s: up to %d of %d workers at a time, by the group sizes in the plan%s", value, away, workers, warning), err
 }
@@ -89,19 +98,23 @@ func (at runState) workerGroups(ctx context.Context) ([]limit.Group, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	spec, err := stored.Parse()
 	if err != nil {
 		return nil, err
 	}
+
 	policies, err := limit.Policies(spec)
 	if err != nil {
 		return nil, console.Usagef("%s: %w", p.Cluster, err)
 	}
+
 	var groups []limit.Group
 	for _, g := range p.Groups {
 		if g.Role == cluster.RoleNode {
 			groups = append(groups, limit.Group{Name: g.Name, Size: g.Size(), Spec: policies[g.Name].Budget(g.Size(), p.Cloud == cluster.AWS)})
 		}
 	}
+
 	return groups, nil
 }

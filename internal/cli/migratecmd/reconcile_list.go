@@ -31,6 +31,7 @@ func (l *listFlags) addTo(cmd *cobra.Command) {
 func (l *listFlags) resolve(r release.Release) (list runner.FloatingIPs, err error) {
 	list = l.FloatingIPs
 	list.Image = cmp.Or(l.Image, r.AgentImage())
+
 	ownBinary := l.Agent.URL != "" || l.Agent.SHA256 != ""
 	switch {
 	case ownBinary && l.mirror != "":
@@ -39,6 +40,7 @@ func (l *listFlags) resolve(r release.Release) (list runner.FloatingIPs, err err
 		list.Agent.SHA256 = strings.ToLower(l.Agent.SHA256)
 		return list, validateAgentDownload(list, "--agent-url and --agent-sha256")
 	}
+
 	list.Agent.Binaries, err = r.Binaries(release.Agent, l.mirror)
 	switch {
 	case l.mirror == "":
@@ -46,6 +48,7 @@ func (l *listFlags) resolve(r release.Release) (list runner.FloatingIPs, err err
 	case err != nil:
 		return list, console.Usagef("--agent-mirror: %w; pass --agent-url and --agent-sha256, or use a muster from %s/releases", err, release.Repository)
 	}
+
 	return list, validateAgentDownload(list, "--agent-mirror")
 }
 

@@ -32,6 +32,7 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 	in, _ := s.In.(*os.File)
 	out := live.NewSpool(console.Redrawing(s.Err))
 	stages := lists.Map(stagesOf(cfg.Plan.StepsToRun()), func(s stage) live.Stage { return live.Stage{Name: s.name, Steps: s.steps} })
+
 	view := live.New(live.Config{
 		Out: out, In: in, Plan: cfg.Plan, Stages: stages, Journal: r.Journal(),
 		OperatorApplies: o.flags.OperatorApplies(cfg.Plan.Problem.Via), Verbose: o.verbose, Keys: runKeys(cfg),
@@ -41,6 +42,7 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 		login.ShareTerminal(view.LendTerminal)
 		defer login.ShareTerminal(nil)
 	}
+
 	// The display lasts until the run has ended, also after an interrupt.
 	showing, end := context.WithCancel(context.WithoutCancel(ctx))
 	var shown sync.WaitGroup
@@ -52,10 +54,12 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 		case <-showing.Done():
 		}
 	})
+
 	runner.BackendsOf(ctx).Awake.During(ctx, view.Warn, func() { result, err = r.Run(ctx, consent, flags, view) })
 	end()
 	shown.Wait()
 	out.Flush()
+
 	if result.Ended == "" { // the journal may not have the plan or the target of a rollback yet
 		o.resumeArgs = o.resumeArgs.Flag("--plan", o.plan)
 		if cfg.Direction == journal.Back {
@@ -93,6 +97,7 @@ func (f *runFlags) resumeCommand(d journal.Direction) shell.Line {
 	case f.short:
 		command = t.Muster("migrate").Flag("--run", f.runID)
 	}
+
 	command = command.Add("%s", f.resumeArgs)
 
 	canAsk := f.short && f.Dir == "" && d != journal.Abort // muster reconcile never does
@@ -139,6 +144,7 @@ func runKeys(cfg reconcile.Config) []live.Key {
 				}
 				c.Paused, message = &w, "pausing after the current action"
 			})
+
 			return message, err
 		}},
 		{Rune: 'h', Label: "approve", ApprovalOnly: true, Do: func(ctx context.Context) (string, error) {
@@ -146,15 +152,18 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			if err != nil {
 				return "", err
 			}
+
 			status, err := record.Status(lock.State{})
 			if err != nil {
 				return "", err
 			}
+
 			if next, _ := status.Next(); status.IsAwaitingApproval() {
 				if why, _ := question.MissingBackup(ctx, cfg.Store, cfg.Plan, next); why != "" {
 					return "not approved, since etcd has no usable backup; to approve anyway, run: " + runstate.Commands{Target: cfg.Shell}.Approve(next.Number).String(), nil
 				}
 			}
+
 			step, ok, err := runstate.ApproveNext(ctx, cfg.Store, status, atTheKeyboard(cfg.Owner))
 			switch {
 			case err != nil:
@@ -162,6 +171,7 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			case !ok:
 				return "the run is not waiting for approval", nil
 			}
+
 			return "approved step " + step, nil
 		}},
 		{Rune: 'q', Label: "interrupt", AskDuringUpdate: interruptQuestion, Do: func(context.Context) (string, error) {

@@ -102,23 +102,28 @@ func (o *reconcileOptions) restoreFlags(ctx context.Context, s console.Streams, 
 	if err := o.flags.restore(s.Err, h, d); err != nil {
 		return nil, err
 	}
+
 	if restored := o.flags.describeRestored(); restored != announced {
 		fmt.Fprintf(s.Err, "Remembered: %s\n", restored)
 	}
+
 	if o.short && question.CanAsk(s) { // muster reconcile never asks
 		if err := o.flags.confirmForeign(ctx, s); err != nil {
 			return nil, err
 		}
 	}
+
 	if err := o.flags.checkComplete(); err != nil && dryRun {
 		console.Warnf(s.Err, "%v", err)
 	} else if err != nil {
 		return nil, err
 	}
+
 	gates, err := o.checkFlags()
 	if err != nil {
 		return nil, fmt.Errorf("%w; the run remembers that flag, so pass it with another value", err)
 	}
+
 	return gates, nil
 }
 
@@ -126,14 +131,17 @@ func (o *reconcileOptions) restoreFlags(ctx context.Context, s console.Streams, 
 func rememberedFlags(h history) *flagMemory {
 	cmd := new(cobra.Command)
 	new(settings).addTo(cmd)
+
 	m, err := newFlagMemory(cmd)
 	if err != nil || m.restore(io.Discard, h, h.Status.Pass.Direction) != nil {
 		return new(flagMemory) // the command itself reports it
 	}
+
 	// A context that is passed has to exist, whereas one that is remembered need not.
 	if contexts, _ := kube.ReadContexts(m.Kubeconfig); contexts.Servers[m.Context] == "" {
 		m.named(contextFlag).values = nil
 	}
+
 	return m
 }
 

@@ -19,12 +19,15 @@ func (v statusView) addOutage(rows *runstate.Rows) {
 	if v.Reason != "" {
 		rows.Add("Reason", console.Cell(v.Reason))
 	}
+
 	addOutageRows(rows, *v.Outage)
 	if v.rollback != nil {
 		rows.Add("Rollback", console.Cell(v.rollback.Summary()))
 	}
+
 	*rows = append(*rows, "")
 	direction, overdue := v.at.status.Pass.Direction, v.Outage.IsOverdue(v.AsOf)
+
 	needsRollback := direction == journal.Forward && overdue
 	switch {
 	case v.hasLiveOwner() && !needsRollback:
@@ -35,5 +38,6 @@ func (v statusView) addOutage(rows *runstate.Rows) {
 	case v.hasStaleLock():
 		rows.AddCommands("first", v.flags.unlockCommand())
 	}
+
 	v.flags.addWaysOn(rows, v.at.record.Stop(v.Outage, v.AsOf), direction, v.canRollBack())
 }

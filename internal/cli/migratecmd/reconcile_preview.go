@@ -28,6 +28,7 @@ func (o *reconcileOptions) runDry(ctx context.Context, s console.Streams, r open
 	if o.output == "json" {
 		return cmp.Or(console.WriteJSON(s.Out, d.toJSON()), d.refusal())
 	}
+
 	d.print(s.Out, s.Width())
 	return d.refusal()
 }
@@ -82,9 +83,11 @@ func (d dryRun) toJSON() dryRunJSON {
 	h := d.Headline(d.cfg.Plan)
 	out := dryRunJSON{Preview: d.Preview.Preview, Upgrade: d.Upgrade, KopsPreview: d.Kops, Minutes: h.Minutes, Replaces: h.Replaced.Total}
 	out.Refusals = d.refusals()
+
 	if d.Over == "" && d.Refused == "" {
 		out.Verdict, out.Ready = d.verdict()
 	}
+
 	return out
 }
 
@@ -98,6 +101,7 @@ func (d dryRun) print(w io.Writer, width int) {
 		d.printUnexpectedClusterChanges(w)
 		return
 	}
+
 	d.printOpeningSummary(w)
 	d.printSteps(w, width)
 	fmt.Fprintln(w)
@@ -127,6 +131,7 @@ func (d dryRun) printRollbackCaveats(w io.Writer) {
 	if restores && d.cfg.Plan.Problem.RollbackMayReplaceEarlierNodes() {
 		fmt.Fprintln(w, "It also replaces nodes that were never migrated if the restored launch templates differ from theirs, such as in the image.")
 	}
+
 	for _, what := range d.cfg.Plan.LeftBehind(d.cfg.To) {
 		fmt.Fprintf(w, "It does not remove %s.\n", what)
 	}
@@ -156,16 +161,20 @@ func (d dryRun) printReadiness(w io.Writer) {
 			fmt.Fprintln(w, formatCheckResultLine(reconcile.PreviewGate{GateResult: c}))
 		}
 	}
+
 	d.printUnexpectedClusterChanges(w)
 	for _, f := range d.Failing {
 		fmt.Fprintf(w, "failing   %s\n", f)
 	}
+
 	if len(d.Failing) > 0 {
 		fmt.Fprintf(w, "          %s\n", reconcile.FailureAdvice)
 	}
+
 	for _, what := range d.Missing {
 		fmt.Fprintf(w, "missing   %s\n", what)
 	}
+
 	if d.Denied != "" {
 		fmt.Fprintf(w, "denied    %s\n", d.Denied)
 	}

@@ -39,11 +39,13 @@ func (d dryRun) refusals() []refusal {
 			}
 		}
 	}
+
 	if d.Over != "" {
 		return all
 	}
 
 	add(causeBlocked, d.Refusals...)
+
 	for _, what := range d.Missing {
 		if slices.Contains(d.Unknown, what) {
 			add(causeUnknown, what)
@@ -51,6 +53,7 @@ func (d dryRun) refusals() []refusal {
 			add(causeBlocked, what)
 		}
 	}
+
 	add(causeDenied, d.Denied)
 	for _, what := range d.Upgrade.Denied {
 		add(causeDenied, "could not check "+what)
@@ -59,6 +62,7 @@ func (d dryRun) refusals() []refusal {
 	for _, what := range d.Changed {
 		add(causeBlocked, "something else has changed the cluster: "+what)
 	}
+
 	for _, c := range d.Checks {
 		if c.Verdict == journal.Fail {
 			add(causeBlocked, "a check has failed: "+c.Name)
@@ -66,12 +70,14 @@ func (d dryRun) refusals() []refusal {
 			add(causeUnknown, "a check could not be evaluated: "+c.Name)
 		}
 	}
+
 	if len(d.Steps) > 0 {
 		add(causeUnknown, d.Steps[0].Unknown)
 	}
 	if d.Control.Paused != nil && d.Control.Abort == nil {
 		add(causeBlocked, "the run is paused")
 	}
+
 	return all
 }
 
@@ -89,6 +95,7 @@ func causeOf(err error) refusalCause {
 	case runner.IsFinding(err):
 		return causeBlocked
 	}
+
 	return causeUnknown
 }
 

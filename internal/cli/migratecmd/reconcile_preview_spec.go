@@ -15,10 +15,12 @@ func addSpecDiffs(ctx context.Context, p *reconcile.Preview, cfg reconcile.Confi
 	if cfg.Plan.Problem.Via == plan.Lab || len(p.Steps) == 0 {
 		return nil
 	}
+
 	now, err := readCurrentSpec(ctx, cfg.Store, p.Cluster)
 	if err != nil {
 		return err
 	}
+
 	for i, s := range p.Steps {
 		changes, err := specchange.OfStep(cfg.Plan.Problem, s.ID, now)
 		if err != nil {
@@ -26,6 +28,7 @@ func addSpecDiffs(ctx context.Context, p *reconcile.Preview, cfg reconcile.Confi
 		}
 		p.Steps[i].SpecDiff = specDiff(changes, now.Spec)
 	}
+
 	return nil
 }
 
@@ -38,37 +41,46 @@ func specDiff(changes specchange.Changes, now *cluster.Cluster) (lines []string)
 		if o.Group != "" {
 			object = "~ spec of instance group " + o.Group
 		}
+
 		var diff []string
 		for _, f := range o.Set {
 			old := values[f.Path]
 			if old != "" && old != f.Value {
 				diff = append(diff, fmt.Sprintf("  - %s: %s", f.Path, old))
 			}
+
 			if f.Value == nil {
 				diff = append(diff, "  - "+f.Path)
 			} else if old != f.Value {
 				diff = append(diff, fmt.Sprintf("  + %s: %v", f.Path, f.Value))
 			}
 		}
+
 		for _, it := range o.Delete {
 			diff = append(diff, fmt.Sprintf("  - spec.%s: %s", it.List, it))
 		}
+
 		for _, it := range o.Append {
 			diff = append(diff, fmt.Sprintf("  + spec.%s: %s", it.List, it))
 		}
+
 		for _, e := range o.Remove {
 			diff = append(diff, fmt.Sprintf("  - spec.%s: the entry %s", e.List, e.Name))
 		}
+
 		for _, e := range o.Add {
 			diff = append(diff, fmt.Sprintf("  + spec.%s: the entry %s", e.List, e.Name))
 		}
+
 		if len(diff) > 0 {
 			lines = append(append(lines, object), diff...)
 		}
 	}
+
 	for _, text := range changes.Pending {
 		lines = append(lines, "~ spec: "+text)
 	}
+
 	return lines
 }
 

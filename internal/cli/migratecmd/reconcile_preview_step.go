@@ -29,9 +29,11 @@ func (d dryRun) printStep(w io.Writer, s reconcile.PreviewStep, next bool) {
 	} else {
 		lines = slices.Concat(d.truncateUnlessVerbose(d.actionLines(s)), s.Commands, d.truncateUnlessVerbose(resourceChangeLines(s.Changes)), s.SpecDiff, documentLines(s), d.instanceLines(s))
 	}
+
 	if !s.Downtime.IsZero() {
 		lines = append(lines, "API downtime: "+s.Downtime.Description)
 	}
+
 	lines = append(lines, s.Advice...)
 	switch {
 	case s.Unknown != "" && next:
@@ -41,9 +43,11 @@ func (d dryRun) printStep(w io.Writer, s reconcile.PreviewStep, next bool) {
 	case s.Unknown != "":
 		lines = append(lines, "the details depend on earlier steps")
 	}
+
 	for _, g := range stepChecks(s) {
 		lines = append(lines, formatCheckResultLine(g))
 	}
+
 	for _, line := range lines {
 		fmt.Fprintln(w, "       "+line)
 	}
@@ -55,16 +59,19 @@ func (d dryRun) stepTitle(s reconcile.PreviewStep) string {
 	if d.Direction == journal.Forward {
 		marks = d.cfg.Plan.Labels(d.cfg.Plan.Steps[s.Number-1])
 	}
+
 	switch {
 	case s.Begun:
 		marks = append(marks, "already started")
 	case s.Approved:
 		marks = append(marks, "already approved")
 	}
+
 	title := fmt.Sprintf("%3d  %s (%s)", s.Number, s.Title, s.ID)
 	if len(marks) > 0 {
 		title += "  [" + strings.Join(marks, "; ") + "]"
 	}
+
 	return title
 }
 
@@ -85,6 +92,7 @@ func (d dryRun) actionLines(s reconcile.PreviewStep) (lines []string) {
 			lines = append(lines, a.What)
 		}
 	}
+
 	return lines
 }
 
@@ -96,6 +104,7 @@ func resourceChangeLines(changes []reconcile.Change) (lines []string) {
 		}
 		lines = append(lines, line)
 	}
+
 	return lines
 }
 
@@ -109,6 +118,7 @@ func documentLines(s reconcile.PreviewStep) (lines []string) {
 			lines = append(lines, "  "+strings.TrimSuffix(line, "\n"))
 		}
 	}
+
 	return lines
 }
 
@@ -122,6 +132,7 @@ func (d dryRun) instanceLines(s reconcile.PreviewStep) (lines []string) {
 		}
 		ids[m.Group] = append(ids[m.Group], m.Name)
 	}
+
 	for _, group := range groups {
 		list := strings.Join(ids[group], ", ")
 		if more := len(ids[group]) - maxInstances; more > 0 && !d.verbose {
@@ -129,10 +140,12 @@ func (d dryRun) instanceLines(s reconcile.PreviewStep) (lines []string) {
 		}
 		lines = append(lines, fmt.Sprintf("-/+ %s of %s: %s", humanize.Count(len(ids[group]), "instance"), group, list))
 	}
+
 	lines = d.truncateUnlessVerbose(lines)
 	if unnamed := s.Replaces - len(s.Instances); unnamed > 0 {
 		lines = append(lines, fmt.Sprintf("-/+ about %s, chosen when the step starts", humanize.Count(unnamed, "instance")))
 	}
+
 	return lines
 }
 
@@ -154,6 +167,7 @@ func stepChecks(s reconcile.PreviewStep) (checks []reconcile.PreviewGate) {
 			}
 		}
 	}
+
 	return checks
 }
 
@@ -165,5 +179,6 @@ func formatCheckResultLine(g reconcile.PreviewGate) string {
 	case g.Verdict == journal.Fail:
 		result = "failed"
 	}
+
 	return strings.TrimSuffix(fmt.Sprintf("%-9s %s: %s", result, g.Name, g.Reason), ": ")
 }

@@ -22,6 +22,7 @@ func (d dryRun) verdict() (line string, ready bool) {
 	if problems := d.problems(tally); len(problems) > 0 {
 		return fmt.Sprintf("Not ready: %s. %s", strings.Join(problems, ", "), nothingChanged), false
 	}
+
 	line = nothingChanged
 	if d.shadow {
 		line = fmt.Sprintf("Ready: no check failed (%d pass, %d not yet). %s", tally.passed, tally.notYet, line)
@@ -29,9 +30,11 @@ func (d dryRun) verdict() (line string, ready bool) {
 	if d.Denied != "" { // a pipeline may check a migration with read-only credentials, so it stays ready
 		line = "The run needs other credentials: " + lacksPermissions + ". " + line
 	}
+
 	if len(d.Failing) > 0 {
 		line = "The cluster does not pass validation (see above). " + line
 	}
+
 	return line + " " + d.nextCommand(), true
 }
 
@@ -43,9 +46,11 @@ func (d dryRun) countChecksByVerdict() (t checkTally) {
 	for _, c := range d.Checks {
 		all = append(all, reconcile.PreviewGate{GateResult: c})
 	}
+
 	for _, s := range d.Steps {
 		all = append(all, stepChecks(s)...)
 	}
+
 	for _, g := range all {
 		switch {
 		case g.NotYet:
@@ -58,6 +63,7 @@ func (d dryRun) countChecksByVerdict() (t checkTally) {
 			t.unknown++
 		}
 	}
+
 	return t
 }
 
@@ -68,6 +74,7 @@ func (d dryRun) problems(t checkTally) (all []string) {
 			all = append(all, problem)
 		}
 	}
+
 	add(len(d.Missing) > 0, console.Count(len(d.Missing), "requirement is", "requirements are")+" missing")
 	add(d.Denied != "" && d.Direction == journal.Back, lacksPermissions)
 	add(t.failed > 0, humanize.Count(t.failed, "check")+" failed")
@@ -75,6 +82,7 @@ func (d dryRun) problems(t checkTally) (all []string) {
 	add(len(d.Changed) > 0, "something else has changed the cluster")
 	add(len(d.Steps) > 0 && d.Steps[0].Unknown != "", "the next step cannot be previewed")
 	add(d.Control.Paused != nil && d.Control.Abort == nil, "the run is paused")
+
 	return all
 }
 

@@ -27,19 +27,23 @@ func (v statusView) printFacts(w io.Writer) {
 	case !awaitsApproval:
 		v.addCurrentStepRows(&rows)
 	}
+
 	if v.Outage != nil {
 		addOutageRows(&rows, *v.Outage)
 	}
+
 	v.addRequests(&rows)
 	if len(rows) > 0 {
 		fmt.Fprintln(w, rows)
 	}
+
 	if awaitsApproval {
 		printBriefing(w, prompt.Briefing(v.at.hints))
 	} else if stop := v.stop.String(); stop != "" {
 		table := runstate.WorkloadTable{Workloads: v.stop.Workloads, AsOf: v.stop.CountedAt, Kubectl: v.at.kubectl}
 		fmt.Fprintf(w, "\n%s\n", joinParagraphs(table.String(), stop))
 	}
+
 	fmt.Fprintln(w)
 }
 
@@ -52,9 +56,11 @@ func printBriefing(w io.Writer, b runstate.Briefing) {
 	const width = 80
 	fmt.Fprintf(w, "%s\n\n%s\n", b.Done, strings.Join(append(b.Next, b.Meanwhile...), "\n"))
 	fmt.Fprintln(w, "\nCheck this first. You can answer days later.")
+
 	for _, text := range b.CheckFirst {
 		console.PrintAdvice(w, width, "-", text)
 	}
+
 	for _, text := range b.Warnings {
 		console.PrintAdvice(w, width, "!", text)
 	}

@@ -36,14 +36,17 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	if err := o.parseSettings(cmd); err != nil {
 		return err
 	}
+
 	st, err := o.Open(ctx, s)
 	if err != nil {
 		return err
 	}
+
 	o.accepted, err = findings.ReadAccepted(ctx, s, o.accept)
 	if err != nil {
 		return err
 	}
+
 	h, err := o.readHistory(ctx, s, st)
 	if err != nil {
 		return err
@@ -56,6 +59,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	if d == journal.Forward && h.Status.Over == runstate.EndedDone {
 		return o.reportNothingToDo(s)
 	}
+
 	request := runner.Request{History: h, Store: st, Direction: d, DryRun: o.isDryRun(), ListsRefusal: true}
 	if d == journal.Back && to != "0" {
 		step, err := file.FindStep(to)
@@ -64,23 +68,28 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 		}
 		request.To = step.Number
 	}
+
 	if err := o.findKopsForRollback(ctx, s, request); err != nil {
 		return err
 	}
+
 	r, err := o.openRun(cmd, s, request)
 	if blocked, ok := errors.AsType[*runner.BlockedError](err); ok {
 		findings.WarnOfOtherSubjects(s.Err, o.accepted, blocked.Verdict.Report.Findings)
 	}
+
 	if err != nil {
 		return o.reportFailedCheck(s, request, err)
 	}
 	defer r.Close()
+
 	if request.DryRun {
 		return o.runDry(ctx, s, r)
 	}
 	if o.asks {
 		return o.askAndRollBack(cmd, s, r, func() error { return nil })
 	}
+
 	statestore.PrintUpgrade(s.Err, console.PageWidth, r.Upgrade())
 	result, err := o.runAcrossLogins(ctx, s, r, r.Consent())
 	return o.finish(ctx, s, r, result, err)
@@ -101,20 +110,25 @@ func (o *reconcileOptions) openRun(cmd *cobra.Command, s console.Streams, q runn
 	if err != nil {
 		return r, err
 	}
+
 	q.Lab, err = labrun.Open(o.Dir, q.History.Plan)
 	if err != nil {
 		return r, err
 	}
+
 	q.FloatingIPs, err = o.flags.list.resolve(release.Current())
 	if err != nil {
 		return r, err
 	}
+
 	q.Options, q.ReplaceCredentials, q.Accepted = o.flags.Options, o.replaceCredentials, o.accepted
 	q.Owner, q.BinaryVersion, q.Shell, q.State = lock.Self(), daemon.Version(), o.Shell(), o.State
+
 	q.Wait = o.wait
 	if !cmd.Flags().Changed("wait") {
 		q.Wait = console.IsTerminal(s.Err)
 	}
+
 	if err := awaitLoginIfEnded(cmd.Context(), s, q.Wait && !q.DryRun); err != nil {
 		return r, err
 	}
@@ -157,6 +171,7 @@ func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, r open
 	if _, changed := errors.AsType[*runner.ChangedError](err); changed && o.output != "json" {
 		o.showStatus(ctx, s)
 	}
+
 	cfg := r.Config()
 	left := o.findGossipLeftovers(ctx, result, cfg.Plan.Problem)
 	if o.output == "json" && result.Ended != "" {
@@ -165,6 +180,7 @@ func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, r open
 			leftovers
 		}{result, left}))
 	}
+
 	if _, unfinished := errors.AsType[*reconcile.UnfinishedError](err); unfinished && result.Ended == runstate.EndedStopped {
 		return o.reportEnd(s, result, cfg) // its reason is the error
 	}
@@ -174,18 +190,22 @@ func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, r open
 	if err != nil {
 		return o.withAdvice(err)
 	}
+
 	err = o.reportEnd(s, result, cfg)
 	if o.output != "json" {
 		o.printGossipLeftovers(s.Out, left)
 		printRollbackDifferences(s.Out, result, cfg, r.Leftovers())
+
 		if o.short && result.Ended == runstate.EndedRolledBack {
 			o.printRollbackResult(ctx, s, cfg, r.history.Status.Reached)
 		} else {
 			o.remindOfSpecChanges(s.Out, result, cfg, r.history.Status.Reached)
 		}
+
 		remindOfKeptNodes(ctx, s.Out, result, r.Runner)
 		o.remindOfEtcdPin(ctx, s.Out, result, cfg.Store)
 	}
+
 	return err
 }
 
@@ -210,10 +230,12 @@ func (o *reconcileOptions) planFile(ctx context.Context, s console.Streams, st s
 		if err != nil {
 			return plan.File{}, console.Usagef("--plan: %w", err)
 		}
+
 		where := o.plan
 		if where == console.Stdin {
 			where = "standard input"
 		}
+
 		f, err := plan.Read(ctx, where, data, o.Name)
 		if err != nil {
 			return f, err
@@ -221,8 +243,10 @@ func (o *reconcileOptions) planFile(ctx context.Context, s console.Streams, st s
 		if r, err := o.Current(ctx, st); err == nil && r.Plan.ID == f.ID {
 			return f, nil // it has begun, and can at least be rolled back
 		}
+
 		return f, f.Recheck(ctx, where)
 	}
+
 	r, err := o.Current(ctx, st)
 	return r.Plan, err
 }
@@ -233,6 +257,7 @@ func (f *runFlags) showStatus(ctx context.Context, s console.Streams) {
 	if err != nil {
 		return
 	}
+
 	if view, err := f.viewStatus(ctx, s, at); err == nil {
 		view.print(s.Out)
 	}

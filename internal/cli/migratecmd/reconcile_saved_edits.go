@@ -71,15 +71,18 @@ func (o *savedEditsOptions) getSavedEdits(ctx context.Context, s console.Streams
 	if err != nil {
 		return err
 	}
+
 	run, err := o.Entries(ctx, st, o.ofRun)
 	if err != nil {
 		return err
 	}
+
 	saved := runner.ReadSavedEdits(ctx, st, run)
 	if len(saved) == 0 {
 		fmt.Fprintf(s.Out, "Run %s has saved no object.\n", run.ID)
 		return nil
 	}
+
 	hasCopies := func(edits runner.SavedEdits) bool { return len(edits.Copies) > 0 }
 	if !slices.ContainsFunc(saved, hasCopies) {
 		return saved[0].Err
@@ -96,12 +99,14 @@ func (o *savedEditsOptions) getSavedEdits(ctx context.Context, s console.Streams
 	if err != nil {
 		return err
 	}
+
 	request := runner.Request{History: history, Store: st, State: o.State, Shell: o.Shell(), Options: o.options}
 	target, err := runner.PlanRestorations(ctx, request, runner.BackendsOf(ctx), saved)
 	if err != nil {
 		// The error is not wrapped, because the other exit codes promise that nothing was written.
 		return fmt.Errorf("the patches with your edits are missing, because the cluster could not be read: %v", err)
 	}
+
 	return dir.writeRestorations(s.Out, s.Width(), target, saved)
 }
 
@@ -134,16 +139,20 @@ func (d savedDir) writeCopies(saved []runner.SavedEdits) (written int, _ error) 
 			if n > 0 {
 				number = fmt.Sprint("_", n+1)
 			}
+
 			if err := writePrivate(d.file(c.Object.ID(), number), c.Object.WithoutManagers()); err != nil {
 				saved[i].Err = err
 				continue
 			}
+
 			isWritten = true
 		}
+
 		if isWritten {
 			written++
 		}
 	}
+
 	return written, nil
 }
 
@@ -194,6 +203,7 @@ func (d savedDir) writeRestoration(w io.Writer, width int, t shell.Target, id ad
 	case len(r.LeftOut) == 0:
 		fmt.Fprintln(w, "  It has your edits.")
 	}
+
 	return nil
 }
 

@@ -26,6 +26,7 @@ func newReconcileSpecChanges(s console.Streams) *cobra.Command {
 		run reconcileOptions
 		o   cmdflags.SpecChanges
 	)
+
 	cmd := &cobra.Command{
 		Use:   "spec-changes NAME [-f MANIFEST]",
 		Short: "Print a run's changes to the spec, for a copy in git or in Terraform",
@@ -50,30 +51,37 @@ have every change.
 			if o.Format == "" {
 				return console.Usagef("-o is empty; want yaml, hcl or diff")
 			}
+
 			chosen := o
 			if len(o.Files) > 0 && o.Format == cmdflags.AsDefault {
 				chosen.Format = cmdflags.AsDiff
 			}
+
 			if err := chosen.ChooseFormat("-o"); err != nil {
 				return err
 			}
+
 			changes, err := run.readSpecChanges(cmd.Context(), s)
 			if err != nil {
 				return err
 			}
+
 			printed, err := chosen.Print(cmd.Context(), s, changes)
 			lackChanges := printed || len(changes.Pending) > 0
 			if err == nil && chosen.Format == cmdflags.AsDiff && lackChanges {
 				return console.Findings{Err: errors.New("the manifests lack changes of the run, which kops replace would undo")}
 			}
+
 			return err
 		},
 	}
+
 	run.Flags.AddTo(cmd)
 	cmd.Flags().StringVar(&run.plan, "plan", "", "plan `file` (default: the plan of the cluster's run)")
 	cmd.Flags().StringArrayVarP(&o.Files, "filename", "f", nil, "your `manifest`, to print a diff of; repeatable")
 	cmd.Flags().StringVarP(&o.Format, "output", "o", cmdflags.AsDefault, "`format`: yaml, hcl (terraform-provider-kops), diff, or auto: diff with -f, else yaml")
 	console.CompleteFlag(cmd, "output", cmdflags.AsDefault, cmdflags.AsYAML, cmdflags.AsHCL, cmdflags.AsDiff)
+
 	return cmd
 }
 
@@ -83,23 +91,28 @@ func (o *reconcileOptions) readSpecChanges(ctx context.Context, s console.Stream
 	if err != nil {
 		return specchange.Changes{}, err
 	}
+
 	past, err := o.readHistory(ctx, s, st)
 	if err != nil {
 		return specchange.Changes{}, err
 	}
+
 	file := past.Plan
 	now, err := readCurrentSpec(ctx, st, o.Name)
 	if err != nil {
 		return specchange.Changes{}, err
 	}
+
 	agreement, err := runner.ReadAgreement(ctx, st, file)
 	if err != nil {
 		return specchange.Changes{}, err
 	}
+
 	changes, err := specchange.AfterRollback(file.Plan, stepsKept(file, past.Status), now)
 	for _, edit := range slices.Backward(agreement.Edits) {
 		changes = changes.With(edit.Group, edit.Fields)
 	}
+
 	return changes, err
 }
 
@@ -112,19 +125,23 @@ func stepsKept(file plan.File, at runstate.Status) int {
 	case journal.Abort:
 		return at.Reached
 	}
+
 	if last := len(file.Steps); at.Reached < last && file.Steps[last-1].ID.DeletesLoadBalancer() {
 		return last - 1
 	}
+
 	return len(file.Steps)
 }
 
 func readCurrentSpec(ctx context.Context, st store.Store, name string) (specchange.Current, error) {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
+
 	stored, err := store.Read(ctx, st, name)
 	if err != nil {
 		return specchange.Current{}, err
 	}
+
 	parsed, err := stored.Parse()
 	return specchange.Current{Spec: parsed, Manifest: stored.Manifest()}, err
 }

@@ -35,10 +35,12 @@ func NewStatus(s console.Streams) *cobra.Command {
 			if err := f.resolveToRead(s, cmd, args); err != nil {
 				return err
 			}
+
 			at, err := f.readRunState(cmd.Context(), s)
 			if err != nil {
 				return err
 			}
+
 			view, err := f.viewStatus(cmd.Context(), s, at)
 			if err != nil {
 				return err
@@ -46,10 +48,12 @@ func NewStatus(s console.Streams) *cobra.Command {
 			if output == "json" {
 				return console.WriteJSON(s.Out, view.toJSON())
 			}
+
 			view.print(s.Out)
 			return nil
 		},
 	}
+
 	f.AddTo(cmd)
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
 	return cmd
@@ -116,12 +120,14 @@ func (v statusView) toJSON() statusOutput {
 	out := statusOutput{Status: st, RunState: v.RunState, Direction: string(st.Pass.Direction), Steps: len(st.Pass.Steps), Done: st.Pass.Done, Stop: v.stop, Rollback: v.rollback}
 	out.WaitsForApproval, out.Approvals = st.IsAwaitingApproval(), st.Approvals()
 	out.Account = runstate.AccountOf(v.at.record.Entries)
+
 	if next, ok := st.Next(); ok {
 		out.Next = &next
 	}
 	if prompt, ok := v.at.record.ApprovalPrompt(); ok {
 		out.ApprovalPrompt = &prompt
 	}
+
 	return out
 }
 
@@ -154,6 +160,7 @@ func (v statusView) print(w io.Writer) {
 		rows = append(rows, "")
 		v.addSuggestedCommandRows(&rows)
 	}
+
 	fmt.Fprintln(w, strings.TrimRight(rows.String(), "\n"))
 }
 
@@ -178,6 +185,7 @@ func (v statusView) resumeCommand() shell.Line {
 func (v statusView) addRunAndLockRows(rows *runstate.Rows) {
 	st, p := v.at.status, v.at.record.Plan.Problem
 	rows.Add("Run", fmt.Sprintf("%s of %s, %s", st.Run, st.Cluster, p.DescribeModes()))
+
 	owner := console.Cell(st.Lock.Owner)
 	switch {
 	case v.hasLiveOwner():
@@ -192,17 +200,20 @@ func (v statusView) addRunAndLockRows(rows *runstate.Rows) {
 	if args := v.at.foreignArgs; !args.IsZero() && canBeResumed {
 		rows.Add("Flags", args.String(), "not from this machine, and they choose what runs: check them, and pass them again")
 	}
+
 	var temporary []string
 	for _, s := range v.at.record.Plan.Steps {
 		if s.Temporary && slices.Contains(st.Temporary, s.ID) {
 			temporary = append(temporary, fmt.Sprintf("step %d (%s): %s", s.Number, s.ID, s.Title))
 		}
 	}
+
 	for _, id := range st.Temporary { // those of a rollback
 		if !slices.ContainsFunc(v.at.record.Plan.Steps, func(s plan.Planned) bool { return s.ID == id }) {
 			temporary = append(temporary, string(id))
 		}
 	}
+
 	rows.Add("Temporary", temporary...)
 }
 
@@ -212,20 +223,25 @@ func (v statusView) addCurrentStepRows(rows *runstate.Rows) {
 			rows.Add(label, console.Cell(text))
 		}
 	}
+
 	st := v.at.status
 	next, _ := st.Next()
+
 	if st.Begun {
 		add("Current", v.Step)
 	} else {
 		add("Next", v.Step)
 	}
+
 	rows.Add("Reason", lists.Map(v.reasons(), console.Cell)...)
 	if v.at.unsafe != nil {
 		add("Resume", "not possible: "+v.at.unsafe.What)
 	}
+
 	rows.Add("Working on", v.openActions()...)
 	add("Nodes", v.rollProgress())
 	add("Downtime", v.at.record.Plan.DowntimeOf(next).Description)
+
 	if !v.stop.Urgent { // the check may not hold any more
 		add("Last passed", v.lastVerified())
 	}
@@ -275,11 +291,13 @@ func (v statusView) addRequests(rows *runstate.Rows) {
 	if c := st.Control.Abort; c != nil && v.State != journal.StateAborting {
 		rows.Add("Abort", "requested "+console.Cell(c.String()), "it takes effect when the run is resumed; to cancel it: "+v.at.hints.Muster("reconcile resume").String())
 	}
+
 	for _, a := range st.Approvals() {
 		rows.Add("Approved",
 			fmt.Sprintf("step %d (%s%s), at %s %s", a.Step, a.ID, irreversibleNotice(a.Irreversible), v.Ago(a.At), console.Cell(a.String())),
 			"withdraw with: "+v.at.hints.Approve(a.Step).Add("--withdraw").String())
 	}
+
 	if c := st.Control.MaxAway; c != nil {
 		rows.Add("Limit", console.Cell(fmt.Sprintf("--max-away %s, set %s", c.Value, c.Request)))
 	}
@@ -295,6 +313,7 @@ func (v statusView) addSuggestedCommandRows(rows *runstate.Rows) {
 	if st.Control.Paused != nil && canGoOn {
 		rows.AddCommands("end pause", t.Muster("reconcile resume"))
 	}
+
 	switch {
 	case v.State == journal.StateDone:
 		rows.AddCommands("report", t.Muster("report cluster"))
@@ -313,6 +332,7 @@ func (v statusView) addSuggestedCommandRows(rows *runstate.Rows) {
 		v.flags.addWaysOn(rows, v.stop, st.Pass.Direction, v.canRollBack())
 		return
 	}
+
 	if v.canRollBack() {
 		rows.Add("roll back", v.at.hints.PreviewRollback())
 	}
@@ -326,6 +346,7 @@ func (v statusView) lastVerified() string {
 			return fmt.Sprintf("%s, at %s", check.Name, v.Ago(e.Time))
 		}
 	}
+
 	return ""
 }
 
@@ -335,6 +356,7 @@ func (v statusView) openActions() (lines []string) {
 	if err != nil || !v.State.Active() {
 		return nil
 	}
+
 	for _, e := range at.Open {
 		var action journal.IntentDetail
 		isShownByReplacements := e.Action == runstate.RollID && len(at.Open) > 1
@@ -342,6 +364,7 @@ func (v statusView) openActions() (lines []string) {
 			lines = append(lines, console.Cell(action.What)+", begun at "+v.Ago(e.Time))
 		}
 	}
+
 	return lines
 }
 
@@ -356,6 +379,7 @@ func (v statusView) rollProgress() string {
 			return fmt.Sprintf("%s, as of %s", check.Reason, v.Ago(e.Time))
 		}
 	}
+
 	return ""
 }
 

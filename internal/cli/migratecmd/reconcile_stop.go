@@ -28,6 +28,7 @@ func (o *reconcileOptions) waitError(r reconcile.Result, cfg reconcile.Config) e
 		why, _, _ := strings.Cut(r.Why, "; ") // the prompt has the rest
 		return console.Findings{Err: fmt.Errorf("%s\n%s", why, p.Lines(o.commands(), resume))}
 	}
+
 	var rows runstate.Rows
 	rows.AddCommands("then resume", resume)
 	return console.Findings{Err: errors.New(joinParagraphs(r.Why, r.Stop.String(), rows.String()))}
@@ -39,6 +40,7 @@ func (f *runFlags) postponedError(ctx context.Context, s console.Streams) error 
 	if at, err := f.readRunState(ctx, s); err == nil { // the question has shown the same
 		stop = at.describeStop(ctx, at.status.Outage(), time.Now())
 	}
+
 	var rows runstate.Rows
 	rows.AddCommands("continue", f.Shell().Muster("migrate"))
 	return console.Findings{Err: errors.New(joinParagraphs("the run stays as it is", stop.String(), rows.String()))}
@@ -66,11 +68,13 @@ func (o *reconcileOptions) describeStop(r reconcile.Result, d journal.Direction,
 	if r.KeptLock {
 		rows.Add("Lock", keptLockNotice)
 	}
+
 	if r.Outage != nil {
 		rows.Add("Outage", r.Outage.Headline())
 	} else if r.Stop.Cluster != runstate.EtcdDataLost {
 		rows.AddCommands("inspect", inspect...)
 	}
+
 	o.addWaysOn(&rows, r.Stop, d, r.CanRollBack)
 	return joinParagraphs(r.Stop.String(), rows.String())
 }
@@ -83,6 +87,7 @@ func (f *runFlags) addWaysOn(rows *runstate.Rows, stop runstate.Stop, d journal.
 	if len(stop.Workloads) == 1 && len(stop.Workloads[0].IgnorePods) > 0 { // the table of several has a command for each
 		rows.AddCommands("without it", f.commandWithout(stop.Workloads[0], stop, d))
 	}
+
 	switch {
 	case !canRollBack, stop.Cluster == runstate.EtcdDataLost: // a rollback brings no data back
 	case stop.Cluster == runstate.APIDown:
@@ -90,6 +95,7 @@ func (f *runFlags) addWaysOn(rows *runstate.Rows, stop runstate.Stop, d journal.
 	default:
 		rows.Add("roll back", f.commands().PreviewRollback())
 	}
+
 	if stop.Cause == runstate.CauseChanged && d != journal.Abort {
 		rows.AddCommands("abort", f.Shell().Muster("reconcile abort").Add("--yes"))
 	}
@@ -148,6 +154,7 @@ func describeCause(w io.Writer, r reconcile.Result, cfg reconcile.Config) string
 	if len(r.Changed) > 0 {
 		why += " (" + strings.Join(r.Changed, "; ") + ")"
 	}
+
 	const mostBelow = 2 // lines of evidence that fit on the screen with the rest
 	lines := truncateEvidence(evidence)
 	for _, line := range lines {
@@ -157,9 +164,11 @@ func describeCause(w io.Writer, r reconcile.Result, cfg reconcile.Config) string
 			fmt.Fprintln(w, "  "+line)
 		}
 	}
+
 	if successors := describeSuccessors(r.Outage); successors != "" {
 		fmt.Fprintln(w, successors)
 	}
+
 	return directionPrefix(cfg.Direction) + r.Ended + describeStep(r) + ": " + why
 }
 
@@ -175,10 +184,12 @@ func (o *reconcileOptions) inspectCommands(r reconcile.Result) []shell.Line {
 	if o.Dir != "" {
 		return append(commands, t.Muster("lab status"))
 	}
+
 	commands = append(commands, t.Kubectl("get nodes -o wide"))
 	if r.StepID.Replaces() != "" {
 		commands = append(commands, t.Kubectl("get pods -A -o wide"))
 	}
+
 	return commands
 }
 
@@ -194,5 +205,6 @@ func truncateEvidence(evidence string) []string {
 	case more > 1:
 		return slices.Concat(lines[:begin], []string{fmt.Sprintf("  ... %s; muster report has them all", humanize.Count(more, "line"))}, lines[len(lines)-end:])
 	}
+
 	return lines
 }

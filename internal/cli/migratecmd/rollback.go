@@ -45,9 +45,11 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 			if o.yes && o.dryRun {
 				return errYesAndDryRun
 			}
+
 			if !o.yes && !s.PrintsToTerminal() {
 				s.In = strings.NewReader("") // the operator does not see the rollback, and so cannot agree to it
 			}
+
 			flagsDecide := o.yes || o.dryRun || o.output == "json"
 			o.asks = o.short && !flagsDecide && question.CanAsk(s)
 
@@ -63,6 +65,7 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 			return o.runPlan(cmd, s, journal.Back, to)
 		},
 	}
+
 	o.runFlags.AddTo(cmd)
 	o.addCommonFlags(cmd)
 	o.addExecutorFlags(cmd)
@@ -72,6 +75,7 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 	cmd.Flags().Lookup("yes").Usage = "roll back without asking"
 	groupFlags(cmd)
 	console.ShortHelp(cmd, "state", "dry-run", "yes", "to", "download-kops", "verbose")
+
 	return cmd
 }
 
@@ -82,19 +86,23 @@ func (o *reconcileOptions) askAndRollBack(cmd *cobra.Command, s console.Streams,
 	if err != nil {
 		return err
 	}
+
 	if d.Over != "" || d.Refused != "" {
 		d.print(s.Out, s.Width())
 		return d.refusal()
 	}
+
 	o.printRollbackProposal(besideQuestion(s), s.Width(), d)
 	// Other problems do not keep the question from being asked: a cluster that needs a rollback may well fail its checks.
 	if len(d.Missing) > 0 {
 		why, _ := d.verdict()
 		return console.Usagef("%s", why)
 	}
+
 	if agreed, err := askForName(ctx, s, o.Name, "roll back"); !agreed {
 		return cmp.Or(err, declined())
 	}
+
 	return o.runRollback(cmd, s, r, r.ConsentTo(d.Preview))
 }
 
@@ -136,6 +144,7 @@ func (o *reconcileOptions) printRollbackProposal(w io.Writer, width int, d dryRu
 		}
 		fmt.Fprintf(w, "To see every command and resource: %s\n", details.Add("--dry-run"))
 	}
+
 	fmt.Fprintf(w, "\nThe rollback returns %s to %s.\nIt has %s.\n", d.Cluster, reconcile.DescribeTarget(d.cfg.To), d.describeTotals())
 	d.printRollbackCaveats(w)
 	d.printReadiness(w)

@@ -56,9 +56,11 @@ func printRollbackDifferences(w io.Writer, result reconcile.Result, cfg reconcil
 	if result.Ended != runstate.EndedRolledBack {
 		return
 	}
+
 	for _, what := range leftovers {
 		fmt.Fprintf(w, "Not restored: %s\n", what)
 	}
+
 	if p := cfg.Plan.Problem; cfg.To == 0 && p.Via == plan.Kops && !p.UpdatesAllRoles() {
 		these := "These differ from before the run, and do no harm"
 		if result.Workloads.HasLosses() { // which the replacement of nodes has caused

@@ -77,12 +77,14 @@ func (x *settings) validate() error {
 			return console.Usagef("--%s %v; want a duration such as 90s or 15m", d.flag, d.is)
 		}
 	}
+
 	if err := x.CheckIgnorePods(); err != nil {
 		return err
 	}
 	if x.ProbeInterval < minInterval {
 		return console.Usagef("--probe-interval %v; want %v or more", x.ProbeInterval, minInterval)
 	}
+
 	_, err := x.list.resolve(release.Current())
 	return err
 }

@@ -25,12 +25,15 @@ func printTasks(w io.Writer, width int, tasks []task) {
 		if i == 0 {
 			fmt.Fprintln(w)
 		}
+
 		number := fmt.Sprintf("%d.", i+1)
 		blank := strings.Repeat(" ", len(number))
 		console.PrintAdvice(w, width, number, t.text)
+
 		for _, command := range t.commands {
 			fmt.Fprintf(w, "  %s    %s\n", blank, command)
 		}
+
 		console.PrintAdvice(w, width, blank, t.note)
 	}
 }

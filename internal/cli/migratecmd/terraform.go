@@ -27,6 +27,7 @@ Neither changes anything. Both work with Terraform and with OpenTofu.
 
 ` + console.ExitCodes,
 	}
+
 	cmd.AddCommand(newTerraformTargets(s), newTerraformCheck(s))
 	return cmd
 }
@@ -66,15 +67,18 @@ func (f *stepFlags) load(cmd *cobra.Command, s console.Streams, args []string) (
 	if f.targetDir == "" {
 		return in, console.Usagef("no --target-dir; give the directory that kops update cluster --target=terraform wrote")
 	}
+
 	if f.plan == "" || len(args) > 0 {
 		if err := f.ParseName(cmd, args); err != nil {
 			return in, err
 		}
 	}
+
 	in.dir, err = terraform.Open(f.targetDir)
 	if err != nil {
 		return in, console.Usagef("--target-dir: %w", err)
 	}
+
 	var file plan.File
 	file, in.run, err = f.readPlan(cmd.Context(), s)
 	if err != nil {
@@ -83,6 +87,7 @@ func (f *stepFlags) load(cmd *cobra.Command, s console.Streams, args []string) (
 	if via := file.Problem.Via; via != plan.Terraform {
 		return in, console.Usagef("the plan was made with --via %s; make one with --via terraform", via)
 	}
+
 	in.step = terraform.Step{ID: plan.StepID(f.step), Problem: file.Problem, Plan: plan.IDs(file.Steps), Module: f.module}
 	return in, checkStep(in.step)
 }
@@ -93,14 +98,17 @@ func (f *stepFlags) readPlan(ctx context.Context, s console.Streams) (plan.File,
 		at, err := f.readRunState(ctx, s)
 		return at.record.Plan, &at.status, err
 	}
+
 	data, err := s.ReadText(ctx, f.plan)
 	if err != nil {
 		return plan.File{}, nil, console.Usagef("--plan: %w", err)
 	}
+
 	file, err := plan.Read(ctx, f.plan, data, f.Name)
 	if err == nil {
 		err = file.Recheck(ctx, f.plan)
 	}
+
 	return file, nil, err
 }
 
@@ -112,8 +120,10 @@ func checkStep(s terraform.Step) error {
 			steps = append(steps, id)
 		}
 	}
+
 	if s.ID != "" && !slices.Contains(steps, s.ID) {
 		return console.Usagef("--step %q applies no Terraform in this plan; want one of %s", s.ID, plan.JoinIDs(steps))
 	}
+
 	return nil
 }

@@ -50,17 +50,21 @@ It prints resource addresses, and never a resource's values.
 			if err != nil {
 				return err
 			}
+
 			in.step.Allow = allow
 			result, err := checkTerraformPlanAgainstStep(cmd.Context(), s, in, args[len(args)-1])
 			if err != nil {
 				return err
 			}
+
 			return printCheck(s, result, f.output)
 		},
 	}
+
 	f.addTo(cmd)
 	cmd.Flags().StringVar(&f.step, "step", "", "`name` of the step, such as update-workers (default: the step that the run is at; required with --plan)")
 	cmd.Flags().StringArrayVar(&allow, allowChangeFlag, nil, "`address` of a resource whose change is accepted although it is not part of the step; repeatable")
+
 	return cmd
 }
 
@@ -71,25 +75,31 @@ func checkTerraformPlanAgainstStep(ctx context.Context, s console.Streams, in st
 			return result, err
 		}
 	}
+
 	data, err := s.ReadFile(ctx, file)
 	if err != nil {
 		return result, console.UsageError{Err: err}
 	}
+
 	if text, err := plaintext.Decode(data); err == nil { // otherwise ReadSavedPlan says what it is
 		data = text
 	}
+
 	saved, err := terraform.ReadSavedPlan(bytes.NewReader(data))
 	if err != nil {
 		return result, console.Usagef("%s: %w", console.InputName(file), err)
 	}
+
 	result, err = in.dir.Check(saved, in.step)
 	if err != nil {
 		return result, console.UsageError{Err: err}
 	}
+
 	if in.run != nil && !hasBegun(*in.run, in.step.ID) {
 		result.Problems = slices.Insert(result.Problems, 0, terraform.Problem{Code: terraform.NotYet,
 			Message: fmt.Sprintf("the run has not begun step %s, so its checks and approvals have not passed; see muster reconcile status", in.step.ID)})
 	}
+
 	return result, nil
 }
 
@@ -98,6 +108,7 @@ func currentStep(run *runstate.Status) (plan.StepID, error) {
 	if run == nil {
 		return "", console.Usagef("--plan needs --step: a plan file does not say which step is next")
 	}
+
 	next, ok := run.Next()
 	switch {
 	case !ok:
@@ -105,6 +116,7 @@ func currentStep(run *runstate.Status) (plan.StepID, error) {
 	case !next.ID.Applies():
 		return "", console.Refusef("the run is at step %d (%s), which applies no Terraform", next.Number, next.ID)
 	}
+
 	return next.ID, nil
 }
 
@@ -131,9 +143,11 @@ func printCheck(s console.Streams, r terraform.Result, output string) error {
 	} else {
 		printTerraformCheckText(s.Out, r)
 	}
+
 	if !safe {
 		return console.Refusef("do not apply this plan for step %s: %s", r.Step, humanize.Count(len(r.Problems), "problem"))
 	}
+
 	return nil
 }
 
@@ -141,12 +155,15 @@ func printTerraformCheckText(w io.Writer, r terraform.Result) {
 	for _, c := range r.Changes {
 		fmt.Fprintf(w, "%-8s %s\n", c.Action, console.Cell(c.Address))
 	}
+
 	if len(r.Changes) > 0 {
 		fmt.Fprintln(w)
 	}
+
 	for _, p := range r.Problems {
 		fmt.Fprintf(w, "%s: %s\n", p.Code, console.Cell(p.String()))
 	}
+
 	if len(r.Problems) == 0 {
 		fmt.Fprintf(w, "The plan has %s for step %s, and may be applied.\n", humanize.Count(len(r.Changes), "change"), r.Step)
 	}

@@ -40,6 +40,7 @@ Without --step it lists every resource with its step.
 			return printTerraformTargetFlags(s, in, f.output)
 		},
 	}
+
 	f.addTo(cmd)
 	cmd.Flags().StringVar(&f.step, "step", "", "`name` of the step, such as update-workers (default: list all resources)")
 	return cmd
@@ -50,18 +51,22 @@ func printTerraformTargetFlags(s console.Streams, in stepInput, output string) e
 	if err != nil {
 		return console.UsageError{Err: err}
 	}
+
 	if output == "json" {
 		return console.WriteJSON(s.Out, struct {
 			Step    plan.StepID `json:"step"`
 			Targets []string    `json:"targets"`
 		}{in.step.ID, append([]string{}, targets...)})
 	}
+
 	if len(targets) == 0 {
 		fmt.Fprintf(s.Err, "Step %s is the last that applies Terraform, so it has no -target.\n", in.step.ID)
 	}
+
 	for _, address := range targets {
 		fmt.Fprintln(s.Out, "-target="+address)
 	}
+
 	return nil
 }
 
@@ -70,17 +75,21 @@ func printResourcesByStep(s console.Streams, in stepInput, output string) error 
 	if err != nil {
 		return console.UsageError{Err: err}
 	}
+
 	order := append(slices.Clone(in.step.Plan), "")
 	slices.SortStableFunc(all, func(a, b terraform.Assignment) int { return slices.Index(order, a.Step) - slices.Index(order, b.Step) })
+
 	if output == "json" {
 		return console.WriteJSON(s.Out, struct {
 			Resources []terraform.Assignment `json:"resources"`
 		}{all})
 	}
+
 	rows := make([][]string, len(all))
 	for i, a := range all {
 		rows[i] = []string{cmp.Or(string(a.Step), "(afterwards)"), console.Cell(a.Address)}
 	}
+
 	s.Table([]string{"STEP", "RESOURCE"}, rows)
 	return nil
 }

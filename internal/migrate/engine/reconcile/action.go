@@ -29,6 +29,7 @@ func (d *driver) checkLock(ctx context.Context) error {
 		}
 		return struct{}{}, err
 	})
+
 	return cmp.Or(context.Cause(d.alive), err)
 }
 
@@ -57,6 +58,7 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 	if err != nil {
 		return err
 	}
+
 	output := &outputLog{progress: d.Progress}
 	var out journal.OutcomeDetail
 	var failed *journal.GateResult
@@ -66,6 +68,7 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 	} else {
 		failed, err = d.checkAction(ctx, s, a)
 	}
+
 	failure := cmp.Or(out.Error, describeFailedCheck(failed))
 	turn := Result{} // set while the run waits for the operator
 	isOperatorsTurn := a.Manual && failure != ""
@@ -81,9 +84,11 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 			failure = describeFailedCheck(failed)
 		}
 	}
+
 	if cause := context.Cause(d.alive); cause != nil {
 		return cause
 	}
+
 	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: runstate.ResultDone}
 	hasSucceeded := failure == "" && err == nil
 	if !hasSucceeded || ctx.Err() != nil {
@@ -95,6 +100,7 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 			out.Evidence = d.cleanUp(a.Abort, cleanupTimeout)
 		}
 	}
+
 	out.Messages, out.Availability = output.lines(), d.meter.Take()
 	if turn.Ended == "" {
 		d.Progress.Outcome(a, failure)
@@ -127,6 +133,7 @@ func appendEvidence(failure, evidence string) (message string) {
 	case evidence != "":
 		return failure + "; " + evidence
 	}
+
 	return failure
 }
 
@@ -142,6 +149,7 @@ func (d *driver) perform(ctx context.Context, s plan.Planned, a Action, output *
 			}
 			a, _ = lists.Find(left, func(a Action) bool { return a.ID == id })
 		}
+
 		isFirst = false
 		return d.doWithTimeout(ctx, a, output)
 	})
@@ -152,17 +160,21 @@ func (d *driver) doWithTimeout(ctx context.Context, a Action, output *outputLog)
 	if a.Do == nil {
 		return nil
 	}
+
 	limit := a.Timeout
 	if limit <= 0 {
 		limit = DefaultActionTimeout
 	}
+
 	doing, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	err := a.Do(doing, output.log)
 	hasTimedOut := doing.Err() != nil && ctx.Err() == nil
 	if err != nil && hasTimedOut {
 		return retry.Permanent(fmt.Errorf("timed out after %s: %w", humanize.Duration(limit), err))
 	}
+
 	return err
 }
 
@@ -174,17 +186,22 @@ const cleanupLockTimeout = 10 * time.Second
 func (d *driver) cleanUp(cleanUp func(context.Context) (string, error), timeout time.Duration) string {
 	ctx, cancel := context.WithTimeout(d.alive, timeout)
 	defer cancel()
+
 	checking, checked := context.WithTimeout(ctx, cleanupLockTimeout)
 	defer checked()
+
 	if err := d.clusterLock.Check(checking); errors.Is(err, lock.ErrLost) {
 		d.loseLock(err)
 		return ""
 	}
+
 	evidence, err := cleanUp(ctx)
 	_, unobserved := errors.AsType[*roll.UnobservedError](err)
+
 	isExplainedByOutage := unobserved && d.pos.Outage != nil
 	if err != nil && !isExplainedByOutage {
 		return strings.TrimPrefix(fmt.Sprintf("%s; the cleanup failed: %s", evidence, humanize.Line(err.Error())), "; ")
 	}
+
 	return evidence
 }

@@ -35,6 +35,7 @@ func (d *driver) startProbes(ctx context.Context) *measurement {
 	w := &measurement{failed: make(map[string]error)}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stopAlive := context.AfterFunc(d.alive, cancel)
+
 	var all sync.WaitGroup
 	for _, v := range d.ProbeSources {
 		all.Go(func() {
@@ -48,6 +49,7 @@ func (d *driver) startProbes(ctx context.Context) *measurement {
 			d.Progress.Note(fmt.Sprintf("API probes from %s have stopped: %v", probe.DescribeSource(v.Name()), err))
 		})
 	}
+
 	if len(d.ProbeSources) > 0 {
 		all.Go(func() {
 			for sleep(ctx, progressInterval) {
@@ -55,11 +57,13 @@ func (d *driver) startProbes(ctx context.Context) *measurement {
 			}
 		})
 	}
+
 	w.stop = func() {
 		stopAlive()
 		cancel()
 		all.Wait()
 	}
+
 	return w
 }
 
@@ -83,16 +87,20 @@ func (d *driver) measureBaseline(ctx context.Context) error {
 	if isInHandover && d.pos.Outage != nil {
 		return nil // the step's roll reports on the outage, and its checks need no baseline
 	}
+
 	w := d.probes
 	d.awaitRecovery(ctx, w, next)
 	d.Progress.Note("measuring API availability before the next change")
+
 	for began := time.Now(); time.Since(began) < baselineTimeout && !d.baselineComplete(w); {
 		if !sleep(ctx, time.Second) {
 			return context.Cause(ctx)
 		}
 	}
+
 	before := d.meter.Take()
 	d.hasBaseline = true
+
 	for _, v := range d.ProbeSources {
 		best, ok := probe.BestPath(before, v.Name())
 		outage := d.describeOutage(v.Name())
@@ -108,6 +116,7 @@ func (d *driver) measureBaseline(ctx context.Context) error {
 			return stopf(runstate.CauseCheck, "cannot reach the API from %s: %s", probe.DescribeSource(v.Name()), best.LastErr)
 		}
 	}
+
 	return d.recordReachability(next)
 }
 
@@ -125,6 +134,7 @@ func (d *driver) baselineComplete(w *measurement) bool {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -141,15 +151,18 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 			gates = append(gates, d.recoveryGate(v.Name()))
 			continue
 		}
+
 		if d.pos.SuccessorInDoubt {
 			gates = append(gates, d.answerGate(v.Name()))
 			continue
 		}
+
 		gates = append(gates, Gate{
 			Name: "the API stayed available from " + probe.DescribeSource(v.Name()), Within: d.MaxOutage + sampleTimeout,
 			Check: func(context.Context) (journal.Verdict, string) { return d.checkAvailability(v.Name()) },
 		})
 	}
+
 	return gates
 }
 
@@ -165,6 +178,7 @@ func (d *driver) answerGate(source string) Gate {
 			case d.meter.Streak(source) == 0:
 				return journal.Fail, "the API is unreachable now: " + best.LastErr
 			}
+
 			d.meter.EndDowntime(source)
 			return journal.Pass, fmt.Sprintf("%s: %s sent, %s failed; gaps do not count while a control-plane node may be broken",
 				best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed))

@@ -35,10 +35,12 @@ func (d *driver) cleanUpOpenActions(ctx context.Context) (cleaned bool, err erro
 	if !ok || !hasOpenActions {
 		return false, nil
 	}
+
 	actions, err := d.halfDoneActions(ctx, s)
 	if err != nil {
 		return false, err
 	}
+
 	for _, e := range slices.Backward(d.pos.Open) {
 		i := slices.IndexFunc(actions, func(a Action) bool { return a.ID == e.Action })
 		if i < 0 || actions[i].Abort == nil {
@@ -49,11 +51,13 @@ func (d *driver) cleanUpOpenActions(ctx context.Context) (cleaned bool, err erro
 		}
 		cleaned = true
 	}
+
 	// A roll is cleaned up even if it is not open: a journal may have only its replacements.
 	if i := slices.IndexFunc(actions, func(a Action) bool { return a.Roll != nil }); i >= 0 {
 		roller, _ := d.newRoller(s, actions[i], &outputLog{progress: d.Progress})
 		return true, d.abandonAction(ctx, s, actions[i], roller.CleanUp, RollCleanupTimeout)
 	}
+
 	return cleaned, nil
 }
 
@@ -63,10 +67,12 @@ func (d *driver) abandonAction(ctx context.Context, s plan.Planned, a Action, cl
 	d.Progress.Note("cleaning up after an unfinished action: " + a.What)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	evidence, err := cleanUp(ctx)
 	if err != nil {
 		return fmt.Errorf("clean up after %s: %w", a.What, err)
 	}
+
 	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: runstate.EndedStopped}
 	return d.appendEntry(e, journal.OutcomeDetail{Error: "left unfinished because of a rollback or an abort", Evidence: evidence})
 }
@@ -78,6 +84,7 @@ func (d *driver) halfDoneActions(ctx context.Context, s plan.Planned) ([]Action,
 	if err == nil || ctx.Err() != nil {
 		return actions, err
 	}
+
 	for _, e := range d.pos.Open {
 		var i journal.IntentDetail
 		if err := e.Decode(&i); err != nil {
@@ -87,6 +94,7 @@ func (d *driver) halfDoneActions(ctx context.Context, s plan.Planned) ([]Action,
 			return nil, fmt.Errorf("find the unfinished actions of step %d (%s): %w", s.Number, s.ID, err)
 		}
 	}
+
 	d.Progress.Note("could not clean up after step " + string(s.ID) + ": " + err.Error())
 	return nil, nil
 }

@@ -33,6 +33,7 @@ func RunUpdate(ctx context.Context, update func() error) error {
 	if err := update(); err != nil {
 		return err
 	}
+
 	return RecordState(ctx, runstate.UpdateIncomplete, false)
 }
 
@@ -51,11 +52,13 @@ func (r recorder) record(state runstate.ClusterState, holds bool) error {
 	if holds == held || isOfAnotherUpdate {
 		return nil
 	}
+
 	note := runstate.StateNote{State: state, Ended: !holds}
 	note.What = "the state " + string(state) + " has ended"
 	if holds {
 		note.What = "the state " + string(state) + " has begun"
 	}
+
 	return r.d.appendEntry(journal.Entry{Kind: journal.Note, Step: r.Step, Action: r.Action, Result: runstate.ResultClusterState}, note)
 }
 

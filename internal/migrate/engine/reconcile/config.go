@@ -197,16 +197,19 @@ func (c *Config) validate() error {
 			errs = append(errs, fmt.Errorf("reconcile: no %s", what))
 		}
 	}
+
 	need(c.Plan.ID == "", "plan")
 	need(c.Store == nil, "state store")
 	need(c.Executor == nil, "executor")
 	need(c.Owner == "", "owner")
 	c.Direction = cmp.Or(c.Direction, journal.Forward)
+
 	if c.Plan.ID != "" {
 		if err := c.Plan.Usable("plan " + runstate.RunID(c.Plan)); err != nil {
 			errs = append(errs, err)
 		}
 	}
+
 	if c.Plan.Refused != nil {
 		errs = append(errs, &RefusedError{Why: "the file has no steps, because the planner refused: " + c.Plan.Refused.Why})
 	}
@@ -215,14 +218,17 @@ func (c *Config) validate() error {
 	if c.Direction == journal.Back && !isStep {
 		errs = append(errs, fmt.Errorf("reconcile: no step %d; the plan has steps 1 to %d, and 0 is the state before step 1", c.To, len(c.Plan.Steps)))
 	}
+
 	c.Shell.Name = c.Plan.Problem.Cluster
 	c.MaxOutage = cmp.Or(c.MaxOutage, probe.DefaultMaxOutage)
+
 	if c.Poll <= 0 {
 		c.Poll = defaultPoll
 	}
 	if c.Progress == nil {
 		c.Progress = noProgress{}
 	}
+
 	return errors.Join(errs...)
 }
 

@@ -20,6 +20,7 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 	if d.pos.Begun {
 		started = "is unfinished"
 	}
+
 	lines := []string{
 		fmt.Sprintf("%d of %s done; step %d %s", s.Number-1, humanize.Count(d.lastStepNumber(), "step"), s.Number, started),
 		runstate.CountReplaced(d.Plan, pass, d.journal.Entries()).String() + " replaced so far",
@@ -27,12 +28,14 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 	if nodes := lists.Map(d.openReplacements(), func(a Action) string { return a.Node }); len(nodes) > 0 {
 		lines = append(lines, "unfinished replacements: "+strings.Join(nodes, ", ")+" (may still be cordoned)")
 	}
+
 	if temporary := lists.Strings(plan.IDs(d.pos.Temporary)); len(temporary) > 0 {
 		lines = append(lines, "temporary changes not removed yet: "+strings.Join(temporary, ", "))
 	}
 	if stop := d.describeStop(); stop.Urgent {
 		lines = append(lines, stop.Cluster.String())
 	}
+
 	return lines
 }
 
@@ -67,10 +70,12 @@ func (d *driver) explainLostLock(cause error) error {
 	if !d.acted || !wasInAction {
 		return cause
 	}
+
 	written := "the cloud and the state store"
 	if d.Plan.Problem.Via == plan.Terraform {
 		written = "the cloud, the state store and Terraform's state, which may still be locked"
 	}
+
 	return fmt.Errorf("%w; step %d (%s) was in progress, and Muster has killed the programs that it had started; until then they may have written to %s without the lock, so check the cluster: %s",
 		cause, s.Number, s.ID, written, d.Shell.Muster("audit cluster"))
 }

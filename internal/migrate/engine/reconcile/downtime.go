@@ -44,9 +44,11 @@ func (d *driver) recoveryGate(source string) Gate {
 				d.meter.ResetStreaks(source)
 				checked = true
 			}
+
 			if streak := d.meter.Streak(source); streak < recoveryProbes {
 				return d.explainNoRecovery(source, streak)
 			}
+
 			d.meter.EndDowntime(source)
 			best, _ := probe.BestPath(d.meter.SinceTake(), source)
 			return journal.Pass, fmt.Sprintf("%s: %s sent, %s failed, announced downtime lasted %s",
@@ -63,6 +65,7 @@ func (d *driver) explainNoRecovery(source string, streak int) (journal.Verdict, 
 			return journal.Fail, fmt.Sprintf("%s; %s: %s", progress, path.Path, path.LastErr)
 		}
 	}
+
 	return journal.Unknown, progress
 }
 
@@ -74,9 +77,11 @@ func (d *driver) awaitRecovery(ctx context.Context, w *measurement, s plan.Plann
 	if !resumesDowntime && !hasJustRecovered {
 		return
 	}
+
 	d.Progress.Note("waiting until every probe source reaches the API again")
 	ctx, cancel := context.WithTimeout(ctx, downtimeTimeout)
 	defer cancel()
+
 	for _, v := range d.ProbeSources {
 		for d.meter.Streak(v.Name()) < recoveryProbes && w.failure(v.Name()) == nil {
 			if !sleep(ctx, time.Second) {
@@ -85,6 +90,7 @@ func (d *driver) awaitRecovery(ctx context.Context, w *measurement, s plan.Plann
 		}
 		d.meter.EndDowntime(v.Name())
 	}
+
 	d.meter.Take()
 }
 

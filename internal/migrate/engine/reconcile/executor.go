@@ -93,6 +93,7 @@ func RunningMachines(groups []cloud.Group) []journal.Machine {
 			all = append(all, journal.Machine{Group: g.Name, Name: i.ID})
 		}
 	}
+
 	return all
 }
 

@@ -23,18 +23,22 @@ func (f *forecast) nextReplacements(pl plan.Plan, s plan.Planned, running []jour
 	if f.updated == nil {
 		f.updated, f.rolled = map[cluster.Role]bool{}, map[cluster.Role]bool{}
 	}
+
 	for _, role := range pl.RolesUpdatedBy(s) {
 		f.updated[role] = true
 	}
+
 	role := s.ID.Replaces()
 	if role == "" {
 		return nil, 0
 	}
+
 	for _, a := range actions {
 		if m := (journal.Machine{Group: a.Group, Name: a.Node}); a.Node != "" && !slices.Contains(instances, m) {
 			instances = append(instances, m)
 		}
 	}
+
 	// Without an update ahead the executor's answer is complete, unless the operator picks the instances.
 	operatorPicks := pl.Problem.Via == plan.Terraform && len(instances) == 0 && !s.Reverts
 	known := !f.updated[role] && !operatorPicks
@@ -42,15 +46,18 @@ func (f *forecast) nextReplacements(pl plan.Plan, s plan.Planned, running []jour
 		instances = slices.DeleteFunc(slices.Clone(running), func(m journal.Machine) bool { return !pl.Problem.HasGroup(m.Group, role) })
 		known = !f.rolled[role] // a second replacement is of instances that the first one launches
 	}
+
 	// The roll takes a group's canary by the lowest ID.
 	slices.SortFunc(instances, func(a, b journal.Machine) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Name, b.Name))
 	})
 	instances = f.claim(instances, s.ID.IsCanary())
 	f.rolled[role] = f.rolled[role] || !s.ID.IsCanary()
+
 	if known {
 		return instances, len(instances)
 	}
+
 	return instances, max(len(instances), s.Cost.Replaced)
 }
 
@@ -60,11 +67,13 @@ func (f *forecast) claim(instances []journal.Machine, canary bool) (claimed []jo
 	for _, m := range f.listed {
 		taken[m] = true
 	}
+
 	for _, m := range instances {
 		if !taken[m] && !hasCanary[m.Group] {
 			claimed, hasCanary[m.Group] = append(claimed, m), canary
 		}
 	}
+
 	f.listed = append(f.listed, claimed...)
 	return claimed
 }
@@ -75,10 +84,12 @@ func replacesAll(pl plan.Plan, role cluster.Role) bool {
 	if role == cluster.RoleControlPlane {
 		left = pl.Replaced.ControlPlane
 	}
+
 	for _, g := range pl.Problem.Groups {
 		if g.Role == role {
 			left -= g.Size()
 		}
 	}
+
 	return left >= 0
 }

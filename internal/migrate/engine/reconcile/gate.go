@@ -70,6 +70,7 @@ func (g Gate) Await(ctx context.Context) journal.GateResult {
 	every := cmp.Or(g.Every, time.Second)
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(g.Within, retry.Patience))
 	defer cancel()
+
 	failure := "" // reason of the last definite failure
 	var answer journal.GateResult
 	for {
@@ -83,10 +84,12 @@ func (g Gate) Await(ctx context.Context) journal.GateResult {
 		case wasCutShort && answer.Reason != "":
 			reason = answer.Reason
 		}
+
 		answer = journal.GateResult{Name: g.Name, Verdict: verdict, Reason: reason, Took: time.Since(began)}
 		if verdict == journal.Pass {
 			return answer
 		}
+
 		if time.Since(began)+every > within || !sleep(ctx, every) {
 			if within > 0 {
 				answer.Reason = fmt.Sprintf("%s (after %s)", reason, humanize.Duration(time.Since(began).Round(time.Second)))

@@ -32,9 +32,11 @@ func (d *driver) checkAction(ctx context.Context, s plan.Planned, a Action) (fai
 	case s.ID.Replaces() == cluster.RoleControlPlane && replacesWithoutRoll:
 		err = states.record(runstate.ControlPlaneDegraded, failed != nil)
 	}
+
 	if failed != nil || err != nil || d.isWithoutAPI() {
 		return failed, err
 	}
+
 	return d.checkGates(ctx, s, a, append(d.availabilityGates(s), d.Gates...))
 }
 
@@ -44,9 +46,11 @@ func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates
 	for _, g := range gates {
 		answer := d.withWaitLogging(g).Await(ctx)
 		d.timekeeper.Awaiting(roll.Wait{Subject: gateSubject})
+
 		if ctx.Err() != nil {
 			return nil, nil // interrupted, which says nothing about the gate
 		}
+
 		d.Progress.Gate(a.Node, answer)
 		e := journal.Entry{Kind: journal.Gate, Step: journal.StepKey(s), Action: a.ID, Result: string(answer.Verdict)}
 		if err := d.appendEntry(e, journal.GateDetail{Name: answer.Name, Reason: answer.Reason, Took: answer.Took}); err != nil {
@@ -56,6 +60,7 @@ func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates
 			return &answer, nil
 		}
 	}
+
 	return nil, nil
 }
 
@@ -66,6 +71,7 @@ func describeFailedCheck(g *journal.GateResult) string {
 	if g.Verdict == journal.Fail {
 		return fmt.Sprintf("check %q failed: %s", g.Name, g.Reason)
 	}
+
 	return fmt.Sprintf("check %q could not be evaluated: %s", g.Name, g.Reason)
 }
 
@@ -88,15 +94,19 @@ func (d *driver) withWaitLogging(g Gate) Gate {
 		if verdict == journal.Pass {
 			return verdict, reason
 		}
+
 		what := fmt.Sprintf("check %q: %s", g.Name, reason)
 		if g.Within > 0 {
 			d.timekeeper.Awaiting(roll.Wait{Subject: gateSubject, What: what, Since: began, Until: began.Add(g.Within)})
 		}
+
 		if reason != logged && time.Since(last) >= time.Minute {
 			d.Progress.Output("waiting for " + what)
 			last, logged = time.Now(), reason
 		}
+
 		return verdict, reason
 	}
+
 	return g
 }

@@ -78,19 +78,23 @@ func (s *supervisor) APIDown(describe func() []journal.Successor) error {
 	if mayBeAHiccup || time.Since(w.described) < describeInterval {
 		return nil
 	}
+
 	var before []journal.Successor
 	if d.pos.Outage != nil {
 		before = d.pos.Outage.Successors
 	}
+
 	successors := describe()
 	becomesOverdue := d.pos.Outage != nil && d.pos.Outage.IsOverdue(time.Now()) && !d.pos.Outage.IsOverdue(d.pos.Outage.Observed)
 	isNews := d.pos.Outage == nil || becomesOverdue || !reflect.DeepEqual(successors, before)
 	w.described = time.Now()
+
 	if isNews {
 		if err := d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Result: runstate.ResultAPIDown}, journal.OutageDetail{Successors: successors}); err != nil {
 			return err
 		}
 	}
+
 	s.reportOutage(lists.Map(before, journal.Successor.String))
 	return nil
 }
@@ -140,14 +144,18 @@ func (s *supervisor) reportOutage(known []string) {
 	if d.Direction == journal.Forward && becomesOverdue {
 		w.overdue = true
 		d.Progress.Note("the outage lasts longer than expected")
+
 		for _, line := range outage.Details() {
 			d.Progress.Output(line)
 		}
+
 		if runstate.CanRollBack(d.Plan, d.pos.Reached) {
 			d.Progress.Note("to bring the API back, press Ctrl-C, and run the rollback that is then printed")
 		}
+
 		return
 	}
+
 	for _, successor := range outage.Successors {
 		if !slices.Contains(known, successor.String()) {
 			d.Progress.Output(successor.String())
@@ -161,12 +169,15 @@ func (s *supervisor) APIUp() error {
 	announced := d.outage.announced
 	d.apiReturned = true
 	d.outage = outageWatch{}
+
 	if d.pos.Outage == nil {
 		return nil
 	}
+
 	if announced {
 		d.Progress.Note("the API is back")
 	}
+
 	return d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Result: runstate.ResultAPIUp}, nil)
 }
 
@@ -175,12 +186,14 @@ func (d *driver) recover(ctx context.Context, s plan.Planned) error {
 	if d.pos.Pass.Direction != journal.Back || d.recovered {
 		return nil
 	}
+
 	if r, ok := d.Executor.(Recoverer); ok {
 		sup := &supervisor{d: d, step: s, output: &outputLog{progress: d.Progress}}
 		if err := r.Recover(ctx, sup, d.rollJournal()); err != nil {
 			return stopUnknown(ctx, err)
 		}
 	}
+
 	d.recovered = true
 	return nil
 }

@@ -31,9 +31,11 @@ func (l *outputLog) log(line string) {
 	if len(line) > maxLine {
 		line = strings.ToValidUTF8(line[:maxLine], "") + " …"
 	}
+
 	l.progress.Output(line)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.last = append(l.last, line)
 	if len(l.last) > maxLines {
 		l.last = l.last[1:]

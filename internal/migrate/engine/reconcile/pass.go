@@ -22,6 +22,7 @@ func (d *driver) choosePass(ctx context.Context, to journal.Direction, after int
 	if b.Direction == journal.Forward {
 		b.Steps = nil
 	}
+
 	if to == journal.Forward {
 		if err := d.Plan.Resumable(ctx, "plan "+d.id, d.Shell, d.pos.StepsDone()); err != nil {
 			return b, err
@@ -36,9 +37,11 @@ func (d *driver) choosePass(ctx context.Context, to journal.Direction, after int
 	if err := d.checkDirection(to); err != nil {
 		return b, err
 	}
+
 	if err := d.observe(ctx); err != nil {
 		return b, err
 	}
+
 	b.Pass, b.Direction, b.After, b.Steps = b.Pass+1, to, 0, nil
 	var err error
 	switch to {
@@ -59,6 +62,7 @@ func (d *driver) choosePass(ctx context.Context, to journal.Direction, after int
 	case journal.Abort:
 		b.Steps, err = d.abortSteps()
 	}
+
 	b.Facts, b.Nodes = d.snapshot.Facts, d.snapshot.Nodes
 	return b, err
 }
@@ -81,6 +85,7 @@ func (d *driver) checkDirection(to journal.Direction) error {
 	case pass.Direction == journal.Abort:
 		return &RefusedError{Why: "an abort is unfinished", Next: "resume it with: " + d.Shell.Muster("reconcile abort").Add("--yes").String()}
 	}
+
 	return nil
 }
 
@@ -90,6 +95,7 @@ func (d *driver) checkNoOtherPlan(ctx context.Context) error {
 	if err != nil && !errors.Is(err, runstate.ErrNoRun) {
 		return err
 	}
+
 	if err == nil && !other.IsOver() {
 		next := "finish, roll back or abort that run first; see: " + d.Shell.Muster("reconcile status").String()
 		if foreign := other.Plan.Usable("run " + other.ID); foreign != nil {
@@ -100,6 +106,7 @@ func (d *driver) checkNoOtherPlan(ctx context.Context) error {
 			Next: next,
 		}
 	}
+
 	return nil
 }
 
@@ -167,12 +174,14 @@ func (d *driver) abortSteps() ([]plan.Planned, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var steps []plan.Planned
 	for _, b := range slices.Backward(d.pos.Temporary) {
 		needs, err := d.Plan.Problem.Preconditions(b.Undo, states)
 		if err != nil {
 			return nil, err
 		}
+
 		for _, n := range needs {
 			if n.Met != cloud.Yes {
 				return nil, &RefusedError{
@@ -181,10 +190,12 @@ func (d *driver) abortSteps() ([]plan.Planned, error) {
 				}
 			}
 		}
+
 		steps = append(steps, plan.Planned{
 			Number: len(steps) + 1, ID: b.Undo, Title: "undo: " + b.Title, Why: "the run is aborted",
 			Gates: []string{}, Effects: []string{}, Meanwhile: []string{}, How: b.How,
 		})
 	}
+
 	return steps, nil
 }

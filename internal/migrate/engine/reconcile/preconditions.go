@@ -23,6 +23,7 @@ func (d *driver) preconditionGates(s plan.Planned) ([]Gate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	gates := make([]Gate, len(needs))
 	for i, n := range needs {
 		fresh := true
@@ -36,6 +37,7 @@ func (d *driver) preconditionGates(s plan.Planned) ([]Gate, error) {
 			return d.checkPrecondition(s, n.Description)
 		}}
 	}
+
 	return gates, nil
 }
 
@@ -58,12 +60,14 @@ func (d *driver) evaluatePreconditions(s plan.Planned) ([]plan.Precondition, []p
 	if err != nil {
 		return nil, nil, err
 	}
+
 	states = d.snapshot.ControlPlane.Apply(states)
 	if !d.pos.Begun && plan.SpecChanged(d.pos.Facts, d.snapshot.Facts) { // a step in progress may edit the spec itself
 		for i := range states {
 			states[i].SpecEditedByOthers = true
 		}
 	}
+
 	needs, err := d.Plan.Problem.Preconditions(s.ID, states)
 	return needs, states, err
 }
@@ -74,10 +78,12 @@ func (d *driver) checkPrecondition(s plan.Planned, description string) (journal.
 	if err != nil {
 		return journal.Unknown, err.Error()
 	}
+
 	n, _ := lists.Find(needs, func(n plan.Precondition) bool { return n.Description == description }) // a step's list is fixed
 	if problems := d.snapshot.ControlPlane.Problems(); n.IsControlPlaneUp() && len(problems) > 0 {
 		return verdicts[n.Met], strings.Join(problems, "; ")
 	}
+
 	return verdicts[n.Met], strings.Join(lists.Map(states, plan.State.String), ", or ")
 }
 

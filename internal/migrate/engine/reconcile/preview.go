@@ -113,6 +113,7 @@ func (p Preview) Headline(f plan.File) plan.Headline {
 			h.Downtime = append(h.Downtime, plan.StepDowntime{Step: s.Number, Downtime: s.Downtime})
 		}
 	}
+
 	h.Replaced.Workers = h.Replaced.Total - h.Replaced.ControlPlane
 	return h
 }
@@ -124,16 +125,20 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 	if err := cfg.validate(); err != nil {
 		return Preview{}, err
 	}
+
 	d := &driver{Config: cfg, cluster: cfg.Plan.Problem.Cluster, id: runstate.RunID(cfg.Plan), alive: ctx}
 	d.Store = readOnly{cfg.Store}
+
 	if err := d.openJournal(ctx); err != nil {
 		return Preview{}, err
 	}
+
 	p := Preview{Cluster: d.cluster, Run: d.id, Direction: d.Direction, Steps: []PreviewStep{}}
 	if result, over := d.nothingLeft(); over {
 		p.Over = result.Why
 		return p, nil
 	}
+
 	var err error
 	p.Control, err = runstate.ReadControl(ctx, d.Store, d.cluster, d.id)
 	if err != nil {
@@ -142,6 +147,7 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 	if err := d.observe(ctx); err != nil {
 		return p, err
 	}
+
 	begun, err := d.choosePass(ctx, d.Direction, d.To)
 	var refused *RefusedError
 	switch {
@@ -151,12 +157,14 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 	case err != nil:
 		return p, err
 	}
+
 	p.Missing, p.Failing = d.missingInputs(begun), d.validateCluster(ctx)
 	isNewPass := begun.Pass != d.pos.Pass.Number
 	if isNewPass {
 		d.pos.Pass = runstate.NewPass(d.Plan, begun)
 		d.pos.Begun, d.pos.Facts = false, d.snapshot.Facts
 	}
+
 	v := previewer{driver: d, shadow: shadow, isNewRollback: isNewPass && d.Direction == journal.Back}
 	err = v.previewPass(ctx, &p)
 	return p, err
@@ -169,10 +177,12 @@ func (v *previewer) previewPass(ctx context.Context, p *Preview) error {
 	if !ok {
 		return nil
 	}
+
 	p.Changed = plan.ChangedBetweenSteps(d.pos.Facts, d.snapshot.Facts)
 	if d.pos.Begun {
 		p.Changed = d.Plan.Problem.ChangedByOthers(d.pos.Pass.Steps[d.pos.Pass.Done:], d.pos.Facts, d.snapshot.Facts)
 	}
+
 	v.custom = previewGates(ctx, d.Gates, shadow)
 	for _, s := range d.pos.Pass.Steps[d.pos.Pass.Done:] {
 		step, err := v.previewStep(ctx, s)
@@ -193,9 +203,11 @@ func (v *previewer) previewPass(ctx context.Context, p *Preview) error {
 			p.Checks = append(p.Checks, previewGates(ctx, d.stepGates(next), true)...)
 		}
 	}
+
 	if shadow {
 		p.Checks = append(p.Checks, v.custom...)
 	}
+
 	return context.Cause(ctx)
 }
 
@@ -209,6 +221,7 @@ func previewGates(ctx context.Context, gates []Gate, shadow bool) (results []jou
 		}
 		results = append(results, result)
 	}
+
 	return results
 }
 
@@ -227,34 +240,42 @@ func (v *previewer) previewStep(ctx context.Context, s plan.Planned) (PreviewSte
 		NoRollback: s.Irreversible, Advice: v.rollbackAdvice(ctx, s),
 		Preconditions: []plan.Precondition{}, Actions: []PreviewAction{},
 	}
+
 	var err error
 	step.Preconditions, err = v.requiredPreconditions(s)
 	if err != nil {
 		return step, err
 	}
+
 	asking, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
+
 	actions, err := v.Executor.Actions(asking, s)
 	if lister, ok := v.Executor.(ChangeLister); ok {
 		changes, listErr := lister.Changes(asking, s)
 		step.Changes, err = changes, cmp.Or(err, listErr)
 	}
+
 	if ctx.Err() != nil {
 		return step, context.Cause(ctx)
 	}
+
 	if err != nil {
 		step.Unknown = err.Error()
 	}
 	if i := slices.IndexFunc(actions, func(a Action) bool { return a.Roll != nil }); i >= 0 {
 		actions = slices.Replace(actions, i, i+1, actions[i].Roll.Expected...)
 	}
+
 	for _, a := range actions {
 		step.Actions = append(step.Actions, v.previewAction(ctx, a))
 		step.Commands = append(step.Commands, a.Commands...)
 	}
+
 	if len(step.Commands) == 0 {
 		step.Commands = v.plannedCommands(s)
 	}
+
 	step.Instances, step.Replaces = v.forecast.nextReplacements(v.Plan.Plan, s, v.snapshot.Nodes, actions)
 
 	// The executor knows which nodes differ only once the launch templates are restored.
@@ -274,9 +295,11 @@ func (v *previewer) previewAction(ctx context.Context, a Action) PreviewAction {
 		awaitsConfirmation := g.Verdict == journal.Unknown && a.Confirm != ""
 		p.Gates = append(p.Gates, PreviewGate{GateResult: g, NotYet: g.Verdict == journal.Fail || awaitsConfirmation})
 	}
+
 	for _, g := range v.custom {
 		p.Gates = append(p.Gates, PreviewGate{GateResult: g, Custom: true})
 	}
+
 	return p
 }
 
@@ -288,12 +311,15 @@ func (v *previewer) plannedCommands(s plan.Planned) []string {
 			return commands
 		}
 	}
+
 	p := v.Plan.Problem
 	runsKops := p.Via == plan.Kops && len(s.How) > 0
+
 	onlyEditsSpec := s.ID.EditsSpec() && !s.ID.CreatesLoadBalancer() && !s.ID.DeletesForGood()
 	if !runsKops || onlyEditsSpec {
 		return nil
 	}
+
 	return p.Commands(s.ID, plan.Workspace{})
 }
 
@@ -303,10 +329,12 @@ func (d *driver) missingInputs(b journal.BegunDetail) []string {
 	if !ok {
 		return nil
 	}
+
 	left := runstate.NewPass(d.Plan, b).Steps
 	if b.Pass == d.pos.Pass.Number {
 		left = left[d.pos.Pass.Done:]
 	}
+
 	return e.MissingInputs(left)
 }
 

@@ -87,15 +87,19 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 	if err := d.beginAction(ctx, s, a); err != nil {
 		return err
 	}
+
 	output := &outputLog{progress: d.Progress}
 	roller, sup := d.newRoller(s, a, output)
+
 	err := roller.Run(ctx)
 	if err == nil && !sup.checked {
 		err = sup.checkGates(ctx, a)
 	}
+
 	if cause := context.Cause(d.alive); cause != nil {
 		return cause
 	}
+
 	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: runstate.ResultDone}
 	var out journal.OutcomeDetail
 	stopped, _ := errors.AsType[stop](err)
@@ -129,15 +133,18 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 		stopped.Why = redact.Text(appendEvidence(out.Error, out.Evidence))
 		err = stopped
 	}
+
 	for _, unfinished := range sup.begun {
 		if err := d.appendEntry(journal.Entry{Kind: journal.Outcome, Step: e.Step, Action: unfinished.ID, Result: e.Result}, journal.OutcomeDetail{}); err != nil {
 			return err
 		}
 	}
+
 	out.Messages, out.Availability = output.lines(), d.meter.Take()
 	if err := d.appendEntry(e, out); err != nil {
 		return err
 	}
+
 	return err
 }
 
@@ -200,9 +207,11 @@ func (s *supervisor) Begin(r roll.Replacement) error {
 func (s *supervisor) Terminating(id, reason string) error {
 	what := "terminating " + id + ": " + reason
 	s.d.acted = true
+
 	if err := s.noteInstance(runstate.ResultTerminating, id, what); err != nil {
 		return err
 	}
+
 	s.terminating = append(s.terminating, id)
 	s.d.Progress.Note(what)
 	return nil
@@ -217,9 +226,11 @@ func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll
 	if p.Validated {
 		first.Gates = []Gate{{Name: runstate.ValidationGate, Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, p.String() }}}
 	}
+
 	if err := s.checkGates(ctx, first); err != nil {
 		return err
 	}
+
 	for _, r := range done {
 		a := s.replacementActionFor(r)
 		e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s.step), Action: a.ID, Result: runstate.ResultDone}
@@ -229,13 +240,16 @@ func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll
 		s.begun = slices.DeleteFunc(s.begun, func(b Action) bool { return b.ID == a.ID })
 		d.Progress.Outcome(a, "")
 	}
+
 	d.Progress.Note(p.String())
 	if p.Left > 0 && !s.step.ID.IsCanary() { // the estimate is for all outdated nodes
 		d.timekeeper.Estimated(p.Left)
 	}
+
 	if err := d.observeFor(ctx, d.readTimeout(s.step, true)); err != nil {
 		return err
 	}
+
 	return d.checkUnchanged()
 }
 
@@ -248,6 +262,7 @@ func (s *supervisor) checkGates(ctx context.Context, a Action) error {
 	case failed != nil:
 		return stopf(runstate.CauseCheck, "%s", describeFailedCheck(failed))
 	}
+
 	s.checked = true
 	return context.Cause(ctx)
 }

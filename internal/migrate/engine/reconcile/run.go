@@ -39,19 +39,23 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+
 	// alive outlives an interruption and ends when the lock is lost. Cleanup and
 	// journal writes run under it.
 	alive, loseLock := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer loseLock(nil)
+
 	lost := alive.Done() // no program outlives the lock
 	alive = subprocess.WithKill(alive, lost)
 	ctx, cancel := context.WithCancelCause(subprocess.WithKill(ctx, lost))
 	defer cancel(nil)
+
 	context.AfterFunc(alive, func() { cancel(context.Cause(alive)) })
 	d := &driver{
 		Config: cfg, cluster: cfg.Plan.Problem.Cluster, id: runstate.RunID(cfg.Plan), alive: alive, loseLock: loseLock, clusterLock: held, timekeeper: times,
 		writer: journal.Writer{By: held.Owner(), Token: held.Token()},
 	}
+
 	renewing, stopRenewing := context.WithCancel(alive)
 	var renewal sync.WaitGroup
 	renewal.Go(func() {
@@ -59,13 +63,16 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 			loseLock(err)
 		}
 	})
+
 	result, err := d.run(ctx)
 	stopRenewing()
 	renewal.Wait()
 	result.Lock = held.Acquired()
+
 	if result.Prompt == nil {
 		result.Stop = d.describeFinalStop()
 	}
+
 	if cause := context.Cause(alive); cause != nil {
 		err = d.explainLostLock(cause)
 	} else {
@@ -74,12 +81,14 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 		unreleased := retry.Call(ending, func() error { return held.Release(ending) })
 		result.KeptLock, err = unreleased != nil, joinErrors(err, unreleased)
 	}
+
 	if err != nil && d.edited != "" {
 		err = fmt.Errorf("%w; before that, Muster had edited %s", err, d.edited)
 	}
 	if err != nil && d.acted {
 		err = &UnfinishedError{err}
 	}
+
 	return result, err
 }
 
@@ -132,12 +141,14 @@ func (d *driver) run(ctx context.Context) (Result, error) {
 			return Result{}, err
 		}
 	}
+
 	if err := d.openJournal(ctx); err != nil {
 		return Result{}, err
 	}
 	if result, over := d.nothingLeft(); over {
 		return result, nil
 	}
+
 	begun, err := d.choosePass(ctx, d.Direction, d.To)
 	if err != nil {
 		return Result{}, err
@@ -145,10 +156,12 @@ func (d *driver) run(ctx context.Context) (Result, error) {
 	if lacking := d.missingInputs(begun); len(lacking) > 0 {
 		return Result{}, &MissingError{lacking}
 	}
+
 	begun, err = d.cleanUpBeforePass(ctx, begun, d.Direction, d.To)
 	if err != nil {
 		return Result{}, err
 	}
+
 	begun.Failing = d.validateCluster(ctx)
 	if err := d.commit(ctx); err != nil {
 		return Result{}, err
@@ -156,19 +169,24 @@ func (d *driver) run(ctx context.Context) (Result, error) {
 	if err := d.beginPass(ctx, begun); err != nil {
 		return Result{}, err
 	}
+
 	if err := d.begin(ctx); err != nil {
 		return d.endRun(ctx, Result{}, err)
 	}
+
 	d.countWorkloads(ctx)
 	d.probes = d.startProbes(ctx)
 	defer d.probes.stop()
+
 	if result, err := resultOf(d.measureBaseline(ctx)); result.Ended != "" || err != nil {
 		return d.endRun(ctx, result, err)
 	}
+
 	result, err := d.runRemainingSteps(ctx)
 	for err == nil && result.Ended == abortRequested {
 		result, err = d.abort(ctx)
 	}
+
 	return d.endRun(ctx, result, err)
 }
 
@@ -244,6 +262,7 @@ func (d *driver) nothingLeft() (Result, bool) {
 	case d.Direction == journal.Back && isAtRest && d.pos.Reached <= d.To:
 		return Result{Ended: runstate.EndedNothing, Why: "the cluster is already in " + DescribeTarget(d.pos.Reached)}, true
 	}
+
 	return Result{}, false
 }
 
@@ -257,23 +276,28 @@ func (d *driver) beginPass(ctx context.Context, b journal.BegunDetail) error {
 	if b.Pass == d.pos.Pass.Number {
 		b.Facts, b.Nodes = nil, nil // those of the pass's first entry apply
 	}
+
 	if d.pos.Pass.Number == 0 {
 		if err := d.storePlan(); err != nil {
 			return err
 		}
 	}
+
 	if err := d.appendEntry(journal.Entry{Kind: journal.Begun}, b); err != nil {
 		return err
 	}
+
 	d.Progress.Started(d.pos.Pass)
 	for _, s := range d.pos.Pass.Steps[d.pos.Pass.Done:] {
 		for _, line := range d.rollbackAdvice(ctx, s) {
 			d.Progress.Note(line)
 		}
 	}
+
 	if b.Direction == journal.Abort {
 		return runstate.UpdateControl(ctx, d.Store, d.cluster, d.id, func(c *runstate.Control) { c.Abort = nil })
 	}
+
 	return nil
 }
 
@@ -283,6 +307,7 @@ func (d *driver) appendEntry(e journal.Entry, detail any) error {
 	if err := context.Cause(d.alive); err != nil {
 		return err
 	}
+
 	if detail != nil {
 		data, err := json.Marshal(detail)
 		if err != nil {
@@ -290,15 +315,19 @@ func (d *driver) appendEntry(e journal.Entry, detail any) error {
 		}
 		e.Detail = data
 	}
+
 	ctx, cancel := context.WithTimeout(d.alive, cleanupTimeout)
 	defer cancel()
+
 	written, err := d.journal.Append(ctx, d.writer, e)
 	if errors.Is(err, journal.ErrFenced) {
 		d.loseLock(fmt.Errorf("%w: %w", lock.ErrLost, err))
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return d.pos.Apply(d.Plan, written)
 }
 
@@ -307,25 +336,31 @@ func (d *driver) endRun(ctx context.Context, r Result, err error) (Result, error
 	if context.Cause(d.alive) != nil {
 		return r, context.Cause(d.alive)
 	}
+
 	if err != nil && ctx.Err() == nil {
 		r = Result(stopf(causeOf(err), "%v", err))
 	}
+
 	if next, ok := d.nextStep(); ok {
 		if !errors.Is(err, store.ErrTransient) {
 			err = joinErrors(err, d.recordReachability(next))
 		}
+
 		r.Step = fmt.Sprintf("%d of %d, %s", next.Number, d.lastStepNumber(), next.Title)
 		r.StepNumber, r.StepID = next.Number, next.ID
 		r.CanRollBack = d.pos.Pass.Direction == journal.Forward && runstate.CanRollBack(d.Plan, d.pos.Reached)
+
 		if r.Ended == runstate.EndedStopped {
 			r.State = d.describeCluster(next)
 		}
 	}
+
 	r.Reached, r.Outage = d.pos.Reached, d.pos.Outage
 	if d.pos.IsPassDone() {
 		r.Workloads = runstate.WorkloadsOf(d.journal.Entries())
 		r.Account = runstate.AccountOf(d.journal.Entries())
 	}
+
 	e := journal.EndedDetail{Why: r.Why, Cause: string(r.Stop.Cause), Workloads: r.Stop.Workloads, Availability: d.meter.Take()}
 	if len(r.Changed) > 0 {
 		e.Why += ": " + strings.Join(r.Changed, "; ")
@@ -333,6 +368,7 @@ func (d *driver) endRun(ctx context.Context, r Result, err error) (Result, error
 	if ctx.Err() != nil {
 		r.Ended, err, e.Why, e.Cause = runstate.EndedInterrupted, ctx.Err(), "interrupted", ""
 	}
+
 	// The store may be what failed; nothing depends on this entry.
 	return r, joinErrors(err, d.appendEntry(journal.Entry{Kind: journal.Ended, Result: r.Ended}, e))
 }
@@ -354,6 +390,7 @@ func (d *driver) observeFor(ctx context.Context, timeout time.Duration) error {
 	if err != nil {
 		return fmt.Errorf("observe %s: %w", d.cluster, err)
 	}
+
 	d.snapshot = w
 	d.Progress.Observed(w)
 	return nil
@@ -367,5 +404,6 @@ func read[T any](ctx context.Context, longer time.Duration, ask func(context.Con
 		answer, err = ask(ctx)
 		return err
 	})
+
 	return answer, err
 }

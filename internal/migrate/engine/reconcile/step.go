@@ -24,6 +24,7 @@ func (d *driver) runRemainingSteps(ctx context.Context) (Result, error) {
 			return resultOf(err)
 		}
 	}
+
 	if err := d.compareWorkloads(ctx, ""); err != nil {
 		return Result{}, err
 	}
@@ -42,24 +43,29 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 	if err := d.checkControl(ctx, s); err != nil {
 		return err
 	}
+
 	if s.ID.NeedsAPI() {
 		if err := d.recover(ctx, s); err != nil {
 			return err
 		}
 	}
+
 	if err := d.measureBaseline(ctx); err != nil {
 		return err
 	}
+
 	d.Progress.Step(s)
 	if err := d.observeFor(ctx, d.readTimeout(s, false)); err != nil {
 		return stopUnknown(ctx, err)
 	}
+
 	announced := d.pos.Begun
 	if !d.pos.Begun {
 		if err := d.beginStep(ctx, s); err != nil {
 			return err
 		}
 	}
+
 	checked := make(map[string]bool) // actions without Do whose gates have passed
 	rounds := make(map[string]int)
 	for {
@@ -95,6 +101,7 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 		default:
 			checked[a.ID] = a.isCheckOnly()
 		}
+
 		if err := d.observeFor(ctx, d.readTimeout(s, true)); err != nil {
 			return stopUnknown(ctx, err)
 		}
@@ -125,6 +132,7 @@ func (d *driver) runUnlessPaused(ctx context.Context, s plan.Planned, a Action) 
 	case a.Roll != nil:
 		return d.runRoll(ctx, s, a)
 	}
+
 	return d.runAction(ctx, s, a)
 }
 
@@ -136,6 +144,7 @@ func (d *driver) checkUnchanged() error {
 	if changed := d.Plan.Problem.ChangedByOthers(d.pos.Pass.Steps[d.pos.Pass.Done:], d.pos.Facts, d.snapshot.Facts); len(changed) > 0 {
 		return stopChanged("something else changed the cluster during the step", changed)
 	}
+
 	return nil
 }
 
@@ -181,13 +190,16 @@ func (d *driver) unverifiedActions(ctx context.Context, s plan.Planned, left []A
 			begun = append(begun, b)
 		}
 	}
+
 	if v, ok := d.Executor.(Verifier); ok && len(begun) > 0 {
 		return v.Verify(ctx, s, begun)
 	}
+
 	unverified := make([]Action, 0, len(begun))
 	for _, b := range begun {
 		unverified = append(unverified, Action{ID: b.ID, What: b.What, Group: b.Group, Node: b.Node, Canary: b.Canary, Replaces: b.Replaces})
 	}
+
 	return unverified, nil
 }
 
@@ -199,10 +211,12 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	if changed := plan.ChangedBetweenSteps(d.pos.Facts, d.snapshot.Facts); len(changed) > 0 {
 		return stopChanged("something else changed the cluster after the previous step", changed)
 	}
+
 	gates, err := d.preconditionGates(s)
 	if err != nil {
 		return err
 	}
+
 	if !d.isWithoutAPI() {
 		gates = slices.Concat(gates, d.stepGates(s), d.Gates)
 	}
@@ -216,15 +230,18 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	}
+
 	if e, ok := d.Executor.(StepPreparer); ok {
 		prepare := func() error { return e.PrepareStep(d.recorder(s, "").attach(ctx), s, d.Progress.Output) }
 		if err := retry.Call(ctx, prepare); err != nil {
 			return stopUnknown(ctx, err)
 		}
 	}
+
 	if err := d.recheckApproval(ctx, s); err != nil {
 		return err
 	}
+
 	return d.appendEntry(journal.Entry{Kind: journal.Intent, Step: journal.StepKey(s)}, journal.IntentDetail{What: s.Title})
 }
 
@@ -235,12 +252,15 @@ func (d *driver) finishStep(ctx context.Context, s plan.Planned) error {
 			return err
 		}
 	}
+
 	if s.ID.EditsSpec() && d.Plan.Problem.Via != plan.Lab {
 		d.Progress.Note(SpecChangeNotice(d.Shell))
 	}
+
 	o := journal.OutcomeDetail{Facts: d.snapshot.Facts}
 	if d.pos.Nodes != nil && d.snapshot.Nodes != nil {
 		o.Terminated, o.Launched = runstate.Difference(d.pos.Nodes, d.snapshot.Nodes), runstate.Difference(d.snapshot.Nodes, d.pos.Nodes)
 	}
+
 	return d.appendEntry(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Result: runstate.ResultDone}, o)
 }

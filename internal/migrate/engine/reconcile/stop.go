@@ -41,6 +41,7 @@ func causeOf(err error) runstate.Cause {
 	case retry.IsDenied(err):
 		return runstate.CauseDenied
 	}
+
 	return runstate.CauseError
 }
 

@@ -21,17 +21,22 @@ func (d *driver) validateCluster(ctx context.Context) []journal.Failure {
 	if !ok || d.pos.Pass.Number > 0 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
+
 	failures, err := v.Validate(ctx)
 	if err != nil {
 		d.Progress.Note("the cluster could not be validated: " + err.Error())
 	}
+
 	for _, f := range failures {
 		d.Progress.Note("already failing: " + f.String())
 	}
+
 	if len(failures) > 0 {
 		d.Progress.Note(FailureAdvice)
 	}
+
 	return failures
 }

@@ -25,16 +25,19 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}
+
 		c, err := d.readControl(ctx)
 		if err != nil {
 			return false, stopUnknown(ctx, err)
 		}
+
 		if d.isAbortDue(c) {
 			if err := d.writeNote(s, "abort", "abort requested "+c.Abort.String()); err != nil {
 				return false, err
 			}
 			return false, stop{Ended: abortRequested}
 		}
+
 		ended, why, how := d.waitReason(c, s)
 		switch {
 		case ended == "":
@@ -50,9 +53,11 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 			}
 			waiting = why
 		}
+
 		if !d.blocksFor(ended) {
 			return false, stop{Ended: ended, Why: why + "; " + how, Prompt: d.approvalPrompt(ended)}
 		}
+
 		sleep(ctx, d.Poll)
 	}
 }
@@ -76,19 +81,23 @@ func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, h
 		}
 		note.Advice = append(d.advice(ctx, s), d.operatorAdvice(s)...)
 	}
+
 	if ended == runstate.EndedPaused && d.blocksFor(ended) { // otherwise the end of the run does
 		if err := d.recordReachability(s); err != nil {
 			return err
 		}
 	}
+
 	if err := d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s), Result: ended}, note); err != nil || !d.blocksFor(ended) {
 		return err
 	}
+
 	if p := d.approvalPrompt(ended); p != nil {
 		how = p.Lines(runstate.Commands{Target: d.Shell, FindKops: d.FindKops}, shell.Line{}).String()
 	} else {
 		how = d.describeStop().String() + "\n" + how
 	}
+
 	d.Progress.Waiting(why, how)
 	return nil
 }
@@ -99,8 +108,10 @@ func (d *driver) advice(ctx context.Context, s plan.Planned) []string {
 	if !ok {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
+
 	return adviser.AdviseApproval(ctx, s)
 }
 
@@ -135,14 +146,17 @@ func (d *driver) recheckApproval(ctx context.Context, s plan.Planned) error {
 	if !s.NeedsApproval {
 		return nil
 	}
+
 	c, err := d.readControl(ctx)
 	if err != nil {
 		return stopUnknown(ctx, err)
 	}
+
 	if _, ok := c.Approval(d.pos.Pass.Number, s); !ok {
 		why := fmt.Sprintf("the approval of step %d was withdrawn; approve it with: %s", s.Number, runstate.Commands{Target: d.Shell}.Approve(s.Number))
 		return stop{Ended: runstate.EndedWaiting, Why: why, Prompt: d.approvalPrompt(runstate.EndedWaiting)}
 	}
+
 	return nil
 }
 
@@ -170,6 +184,7 @@ func (d *driver) noteContinuation(c runstate.Control, s plan.Planned, waited boo
 	if waited {
 		return d.writeNote(s, "on", "resumed")
 	}
+
 	return nil
 }
 
@@ -186,6 +201,7 @@ func (d *driver) awaitManualAction(ctx context.Context, s plan.Planned, a Action
 	if !d.Wait || needsAnotherProcess {
 		return turn
 	}
+
 	d.Progress.Waiting(turn.Why, "the run continues by itself once that is done")
 	for sleep(ctx, d.Poll) {
 		if err := d.checkControl(ctx, s); err != nil {
@@ -195,6 +211,7 @@ func (d *driver) awaitManualAction(ctx context.Context, s plan.Planned, a Action
 			return nil
 		}
 	}
+
 	return context.Cause(ctx)
 }
 

@@ -88,5 +88,6 @@ func missingWorkloads(absences []roll.Absence) (all []journal.Workload) {
 			Advice: a.Advice, Command: a.Command, IgnorePods: []string{a.IgnorePod},
 		})
 	}
+
 	return all
 }

@@ -22,16 +22,20 @@ func (e *Executor) CheckProbePods(ctx context.Context) (refusal string, _ error)
 	if e.env.Kube == nil {
 		return "", step.ErrNoKube
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, step.RequestTimeout)
 	defer cancel()
+
 	w, err := e.env.ObserveOrReuse(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	nodes, err := e.env.ListNodes(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	for _, g := range append(w.GroupsOf(cluster.RoleNode), w.GroupsOf(cluster.RoleControlPlane)...) {
 		for _, i := range g.Living() {
 			if n := nodes.ForInstance(i); n != nil {
@@ -40,6 +44,7 @@ func (e *Executor) CheckProbePods(ctx context.Context) (refusal string, _ error)
 			}
 		}
 	}
+
 	return "", errors.New("no instance has a Node")
 }
 
@@ -56,5 +61,6 @@ func (e *Executor) submit(ctx context.Context, pods []*corev1.Pod) (refusal stri
 			return "", err
 		}
 	}
+
 	return "", nil
 }

@@ -29,6 +29,7 @@ func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []
 	if s.ID.Replaces() != cluster.RoleControlPlane {
 		return nil
 	}
+
 	seen, err := e.env.Observe(ctx)
 	if err != nil {
 		return []string{"not checked: etcd backups: " + err.Error()}
@@ -38,14 +39,17 @@ func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []
 	if mayNeedRollback && e.env.OldKops == nil {
 		lines = append(lines, "have your previous kOps at hand: if the API does not come back, a rollback needs it (--kops-before)")
 	}
+
 	if addrs, err := floatingip.Addresses(ctx, e.env); err == nil && len(addrs) > 0 {
 		lines = append(lines, fmt.Sprintf("if your kubeconfig names a node, set its server to https://%s and its tls-server-name to %s, and restart Muster",
 			addrs[0], kops.APIInternalPrefix+e.env.Problem.Cluster))
 	}
+
 	lines = append(lines, e.describeBackups(ctx, seen, s)...)
 	if !e.env.OnAWS() {
 		lines = append(lines, describeSuccessors(ctx, seen)...)
 	}
+
 	return append(lines, webhookcheck.Advise(ctx, e.env, s)...)
 }
 
@@ -67,5 +71,6 @@ func describeSuccessors(ctx context.Context, seen step.Snapshot) (lines []string
 		lines = lists.Union(lines, lists.Map(check.Problems, func(problem string) string { return "warning: the step will stop, because the " + problem }))
 		lines = lists.Union(lines, lists.Map(slices.Concat(check.Unread, check.NotChecked), func(what string) string { return "not checked for new machines: " + what }))
 	}
+
 	return lines
 }

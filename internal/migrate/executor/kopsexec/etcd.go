@@ -28,6 +28,7 @@ func (e *Executor) pinFirst(_ context.Context, _ step.Snapshot, _ plan.Planned, 
 	if len(actions) == 0 || actions[0].Do == nil {
 		return actions, nil
 	}
+
 	update := actions[0].Do
 	actions[0].Do = func(ctx context.Context, logf func(string)) error {
 		if _, err := e.env.Etcd().Pin(ctx, logf); err != nil {
@@ -35,6 +36,7 @@ func (e *Executor) pinFirst(_ context.Context, _ step.Snapshot, _ plan.Planned, 
 		}
 		return update(ctx, logf)
 	}
+
 	return actions, nil
 }
 
@@ -43,12 +45,14 @@ func (e *Executor) etcdPinChanges(ctx context.Context, _ step.Snapshot, s plan.P
 	if e.followsAnUpdate(s) {
 		return nil, nil
 	}
+
 	clusters, err := e.env.Etcd().Read(ctx)
 	for _, c := range clusters {
 		if c.InSpec == "" {
 			all = append(all, step.NewChange(reconcile.Update, "etcd cluster", c.Name, "pin version "+c.OnVolumes+" in the spec, for a rollback"))
 		}
 	}
+
 	return all, err
 }
 
@@ -61,10 +65,13 @@ func (e *Executor) applyEtcdPin(ctx context.Context, r replace.Run) error {
 	if applied, err := e.env.Etcd().Pin(ctx, r.Log); applied || err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, terraformexec.Timeout)
 	defer cancel()
+
 	if e.env.ViaTerraform() {
 		return e.terraform.Apply(ctx, plan.Planned{ID: terraform.ControlPlaneStep(false)}, r.Log)
 	}
+
 	return kopsupdate.Update{Env: e.env, Kops: e.env.Kops}.Run(ctx, r.Log)
 }

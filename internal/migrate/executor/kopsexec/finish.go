@@ -72,6 +72,7 @@ func (e *Executor) finalKops(s plan.Planned) *kopsbin.Kops {
 	case e.planUpdates():
 		return e.env.Kops
 	}
+
 	return nil
 }
 
@@ -119,12 +120,14 @@ func (e *Executor) finalApplyAction(s plan.Planned) reconcile.Action {
 			if err := e.env.Etcd().Unpin(ctx, logf); err != nil {
 				return err
 			}
+
 			applied, err := e.env.Etcd().IsPinApplied(ctx)
 			if applied {
 				err = e.terraform.Apply(ctx, again, logf)
 			} else if err == nil { // the files have it, and the operator's next apply would write it
 				_, err = e.terraform.Generate(ctx, again, logf)
 			}
+
 			return e.complete(ctx, s, logf, err)
 		},
 	}
@@ -208,14 +211,17 @@ func (e *Executor) restoreLifetimes(ctx context.Context, changes []drift.Change,
 		if !c.RestoresLifetime() {
 			continue
 		}
+
 		lifetime, err := time.ParseDuration(c.Field.New + "s")
 		if err == nil {
 			logf(fmt.Sprintf("restoring the maximum instance lifetime of %s, which kOps has cleared", c.Resource.Name))
 			err = e.env.Infrastructure.SetInstanceLifetime(ctx, c.Resource.Name, lifetime)
 		}
+
 		if err != nil {
 			return fmt.Errorf("restore the maximum instance lifetime of %s: %w", c.Resource.Name, err)
 		}
 	}
+
 	return nil
 }

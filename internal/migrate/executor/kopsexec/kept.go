@@ -30,6 +30,7 @@ func (e *Executor) keepNodes(steps step.Table) {
 		}
 		return nil
 	}})
+
 	for id, s := range steps {
 		if id.ReplacesAll(cluster.RoleNode) {
 			steps[id] = s.Then(step.Step{Changes: e.revertChanges(true)})
@@ -51,16 +52,19 @@ func (e *Executor) revertTemplates(ctx context.Context, matches func(cloud.Group
 		return
 	}
 	defer e.env.InvalidateSnapshot()
+
 	w, err := e.env.ObserveCloud(ctx)
 	if err != nil {
 		logf("the migration's launch template versions stay: " + humanize.Line(err.Error()))
 		return
 	}
+
 	for _, g := range w.Cloud.Groups {
 		version := keptVersion(g)
 		if version == "" || !matches(g) {
 			continue
 		}
+
 		if err := e.env.Infrastructure.RevertTemplate(ctx, g.ID, version, e.env.Began); err != nil {
 			logf("could not " + humanize.Line(err.Error()))
 		} else {
@@ -118,6 +122,7 @@ func (e *Executor) DescribeKeptNodes(ctx context.Context) string {
 	if why := e.env.Problem.WhyNoNewNodes(cluster.RoleControlPlane, e.env.OldKops.Version); why != "" {
 		return "Do not run kops rolling-update, which lists every node as NeedsUpdate:\n" + why + "."
 	}
+
 	var ids []string
 	w, err := e.env.ObserveCloud(ctx)
 	if err == nil {
@@ -135,6 +140,7 @@ func (e *Executor) DescribeKeptNodes(ctx context.Context) string {
 		}
 		return text + "To replace each anyway: " + command.Add("--yes").String()
 	}
+
 	return ""
 }
 

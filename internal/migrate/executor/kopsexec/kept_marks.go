@@ -42,9 +42,11 @@ func (u unmarker) run(ctx context.Context) error {
 	if unmarked > 0 {
 		u.logf(fmt.Sprintf("removed %s from %s", kops.NeedsUpdateAnnotation, humanize.Count(unmarked, "kept Node")))
 	}
+
 	if err == nil || errors.Is(err, errNotRecovered) {
 		return err
 	}
+
 	u.logf("Nodes stay marked for replacement: " + humanize.Line(err.Error()))
 	return nil
 }
@@ -56,18 +58,22 @@ func (u unmarker) unmarkAll(ctx context.Context) (unmarked int, _ error) {
 	if err := u.addons.Await(ctx, u.logf); err != nil {
 		return 0, err
 	}
+
 	nodes, err := u.env.ListNodes(ctx)
 	if err != nil {
 		return 0, err
 	}
+
 	marked, err := u.addons.Marked(ctx, nodes.All(), u.env.Began)
 	if err != nil || len(marked) == 0 {
 		return 0, err
 	}
+
 	w, err := u.env.ObserveCloud(ctx)
 	if err != nil {
 		return 0, err
 	}
+
 	slices.SortStableFunc(marked, func(a, b rollout.MarkedNode) int { return len(a.Stale) - len(b.Stale) }) // restarts come last
 	for _, n := range marked {
 		if len(n.Stale) > 0 && !isControlPlane(w, n.Node) {
@@ -83,6 +89,7 @@ func (u unmarker) unmarkAll(ctx context.Context) (unmarked int, _ error) {
 		}
 		unmarked++
 	}
+
 	return unmarked, nil
 }
 
@@ -110,6 +117,7 @@ func (u unmarker) restartStalePods(ctx context.Context, n rollout.MarkedNode) er
 	if err := u.awaitValidation(ctx, nil); err != nil {
 		return err
 	}
+
 	pods, err := drain.Pods(ctx, u.env.Kube, n.Name)
 	if err != nil {
 		return err
@@ -117,6 +125,7 @@ func (u unmarker) restartStalePods(ctx context.Context, n rollout.MarkedNode) er
 	if at := slices.IndexFunc(pods, needsDrain); at >= 0 {
 		return fmt.Errorf("a restart of its add-ons could interrupt the pod %s/%s", pods[at].Namespace, pods[at].Name)
 	}
+
 	for _, p := range n.Stale {
 		u.logf(fmt.Sprintf("restarting the pod %s/%s on %s, which may have the migration's configuration", p.Namespace, p.Name, n.Name))
 		if err := u.env.Kube.CoreV1().Pods(p.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{}); err != nil {
@@ -126,6 +135,7 @@ func (u unmarker) restartStalePods(ctx context.Context, n rollout.MarkedNode) er
 			return fmt.Errorf("%w: %w", errNotRecovered, err)
 		}
 	}
+
 	return nil
 }
 
@@ -144,6 +154,7 @@ func needsDrain(p corev1.Pod) bool { return health.IsEvictable(&p) && !p.Spec.Ho
 func (u unmarker) awaitValidation(ctx context.Context, deleted *corev1.Pod) error {
 	ctx, cancel := context.WithTimeout(ctx, validationTimeout+u.replacer.MinReady)
 	defer cancel()
+
 	var validSince time.Time
 	return u.env.Await(ctx, "validate the cluster", u.logf, func(ctx context.Context) (string, error) {
 		if problem, err := u.problem(ctx, deleted); problem != "" || err != nil {

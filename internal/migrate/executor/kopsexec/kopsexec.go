@@ -83,6 +83,7 @@ func New(c Config) (*Executor, error) {
 	if err := c.validate(); err != nil {
 		return nil, fmt.Errorf("cannot run this plan: %w", err)
 	}
+
 	env := step.NewEnv(c.Config)
 	e := &Executor{
 		env: env, replacer: replace.New(env, c.Options), dnsController: dnscontroller.NewKeeper(env),
@@ -91,6 +92,7 @@ func New(c Config) (*Executor, error) {
 	if c.Terraform != nil {
 		e.terraform = terraformexec.New(env, c.Terraform)
 	}
+
 	e.steps = e.assembleSteps(c.FloatingIPs)
 	return e, nil
 }
@@ -101,18 +103,22 @@ func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, erro
 	if err != nil {
 		return reconcile.Snapshot{}, err
 	}
+
 	p, facts, err := e.env.ProblemOf(seen)
 	if err != nil {
 		return reconcile.Snapshot{}, err
 	}
+
 	proven, err := e.endpoints.IsVerified(ctx, seen)
 	if err != nil {
 		return reconcile.Snapshot{}, err
 	}
+
 	hasRecord, err := e.dnsController.HasTemporaryRecord(ctx)
 	if err != nil {
 		return reconcile.Snapshot{}, err
 	}
+
 	w := reconcile.Snapshot{Facts: facts, ControlPlane: problem.ControlPlaneHealth(seen.Spec, seen.Cloud), Nodes: reconcile.RunningMachines(seen.Cloud.Groups)}
 	for _, s := range p.Starts {
 		s.State.WorkersTemporaryPolicy, s.State.ControlPlaneTemporaryPolicy = temporarypolicy.Find(e.env, seen)
@@ -121,6 +127,7 @@ func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, erro
 		s.State.TemporaryRecord = hasRecord && !e.env.Problem.ManagesFloatingIPs() // see floatingip.Wrap
 		w.States = append(w.States, s.State)
 	}
+
 	w.States = e.dnsController.AddProtection(ctx, w.States)
 	return w, nil
 }
@@ -130,17 +137,21 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 	if _, ok := e.steps[s.ID]; !ok {
 		return nil, fmt.Errorf("this version of Muster cannot run the step %s", s.ID)
 	}
+
 	w, err := e.env.ObserveOrReuse(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	actions, err := e.stepOf(s).ListActions(ctx, w, s)
 	if len(actions) > 0 {
 		e.env.InvalidateSnapshot() // they are about to change the cluster
 	}
+
 	if err != nil {
 		return actions, fmt.Errorf("step %s: %w", s.ID, err)
 	}
+
 	return actions, nil
 }
 

@@ -20,11 +20,13 @@ func (up updater) restoreTemplates(role cluster.Role) step.ActionsFunc {
 		if up.isDone(w, s) {
 			return nil, nil
 		}
+
 		updates := up.restoringUpdates(s)
 		check := "the workers' launch templates use the original DNS mode"
 		if role == cluster.RoleControlPlane {
 			check = "the control plane's launch templates use the original DNS mode"
 		}
+
 		return []reconcile.Action{{
 			ID: "restore", What: s.Title, Timeout: step.UpdateTimeout,
 			Commands: lists.Map(updates, func(u kopsupdate.Update) string { return up.env.OldKopsCommand(u.Args()).String() }),

@@ -24,12 +24,14 @@ func (e *Executor) deleteOldTemplateVersions(_ context.Context, w step.Snapshot,
 		if isDone || !hasOwnTemplate(g) {
 			continue
 		}
+
 		if !e.env.OnAWS() { // a journal may have this action open, waiting for the operator
 			if w.IncludeDone {
 				all = append(all, reconcile.Action{ID: "templates/" + g.Name})
 			}
 			continue
 		}
+
 		all = append(all, reconcile.Action{
 			ID: "templates/" + g.Name, Group: g.Name, What: "delete the old launch template versions of " + g.Name,
 			Do: func(ctx context.Context, logf func(string)) error {
@@ -49,6 +51,7 @@ func (e *Executor) deleteOldTemplateVersions(_ context.Context, w step.Snapshot,
 			Gates: []reconcile.Gate{e.noOldLaunchTemplateVersionsGate(g.Name)},
 		})
 	}
+
 	return all, nil
 }
 
@@ -76,5 +79,6 @@ func (e *Executor) scrubChanges(_ context.Context, w step.Snapshot, s plan.Plann
 			all = append(all, step.NewChange(reconcile.Delete, "launch template version", g.ID, "all but the latest"))
 		}
 	}
+
 	return all, nil
 }

@@ -31,6 +31,7 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 		}
 		e.shown = nil
 	}
+
 	if err := e.env.CheckEtcdKeptItsData(ctx, s); err != nil {
 		return err
 	}
@@ -40,9 +41,11 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 	if err := loadbalancer.RememberAccess(ctx, e.env, s); err != nil {
 		return err
 	}
+
 	if err := loadbalancer.PrepareMove(ctx, e.env, s, logf); err != nil {
 		return err
 	}
+
 	switch {
 	case e.terraform != nil, s.Reverts, e.finalKops(s) == nil:
 		return nil
@@ -51,6 +54,7 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 	case s.ID.Replaces() != "" && !e.env.OnAWS() && e.followsAnUpdate(s):
 		return e.checkUpdate(ctx, preview.Edits{}, logf)
 	}
+
 	return nil
 }
 
@@ -59,10 +63,12 @@ func (e *Executor) checkUpdate(ctx context.Context, edits preview.Edits, logf fu
 	if err := e.env.Etcd().CheckUpdate(ctx); err != nil {
 		return err
 	}
+
 	p, err := kopsupdate.Update{Env: e.env, Kops: e.env.Kops}.Preview(ctx, edits, logf)
 	if err != nil {
 		return err
 	}
+
 	return p.Check(ctx, logf)
 }
 
@@ -100,9 +106,11 @@ func (e *Executor) replaceAgainActions(_ context.Context, w step.Snapshot, s pla
 				groups = append(groups, g.Name)
 			}
 		}
+
 		if len(groups) == 0 {
 			return true, "no launch template has changed since its nodes were replaced"
 		}
+
 		command := e.env.ShellWith(e.env.Kops).Kops("rolling-update cluster").Add("--instance-group %s --yes", strings.Join(groups, ","))
 		return false, "a launch template has changed since its nodes were replaced; run: " + command.String()
 	}

@@ -22,14 +22,17 @@ func (e *Executor) setDNSType(none bool) step.ActionsFunc {
 	if !none {
 		id, value, check = plan.StepUnsetNone, "Private", "spec.topology.dns.type is not None"
 	}
+
 	return func(_ context.Context, w step.Snapshot, _ plan.Planned) ([]reconcile.Action, error) {
 		if w.Spec.UsesNoneDNS() == none && !w.IncludeDone {
 			return nil, nil
 		}
+
 		changes, err := specchange.OfStep(e.env.Problem, id, specchange.Current{Spec: w.Spec})
 		if err != nil {
 			return nil, err
 		}
+
 		return []reconcile.Action{{
 			ID:   "spec",
 			What: "set spec.topology.dns.type to " + value,
@@ -48,6 +51,7 @@ func (e *Executor) setDNSType(none bool) step.ActionsFunc {
 				if err != nil {
 					return fmt.Errorf("change %s: %w", store.Where(e.env.Store, key), err)
 				}
+
 				logf(store.Where(e.env.Store, key) + ": spec.topology.dns.type is " + value)
 				return nil
 			},

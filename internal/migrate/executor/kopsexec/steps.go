@@ -30,20 +30,25 @@ func (e *Executor) assembleSteps(floatingIPs floatingip.Config) step.Table {
 	} {
 		maps.Copy(steps, more)
 	}
+
 	if e.terraform != nil {
 		e.terraform.Wrap(steps)
 	}
+
 	loadbalancer.AwaitMovedNames(steps, e.env)
 	e.dnsController.Wrap(steps, e.replacer)
 	karpenterexec.Wrap(steps, e.env, e.replacer)
+
 	if e.env.Problem.ManagesFloatingIPs() {
 		floatingip.Wrap(steps, e.env, floatingIPs, e.endpoints, e.replacer)
 	}
+
 	podnetwork.Extend(steps, e.env, e.replacer)
 	e.pinEtcd(steps)
 	e.keepNodes(steps)
 	e.keepEdits(steps)
 	e.awaitReplacedNodes(steps)
+
 	return steps
 }
 

@@ -33,12 +33,14 @@ func (up updater) steps() step.Table {
 		}
 		return step.Step{Actions: onAWS, Changes: up.updateChanges, Needs: up.env.NeedKops()}
 	}
+
 	restore := func(role cluster.Role) step.Step {
 		if !up.env.OnAWS() {
 			return step.Step{Actions: up.restoreAll, Changes: changesOfAllGroups, Needs: up.env.NeedOldKops()}
 		}
 		return step.Step{Actions: up.restoreTemplates(role), Changes: up.updateChanges, Needs: up.env.NeedOldKops()}
 	}
+
 	return step.Table{
 		plan.StepUpdateWorkers:       update(up.updateWorkers),
 		plan.StepUpdateWorkersHeld:   update(up.updateWorkers),
@@ -90,9 +92,11 @@ func checkWorkerTemplates(_ context.Context, w step.Snapshot) (journal.Verdict, 
 		default:
 			return journal.Fail, fmt.Sprintf("the launch template of %s has no addresses (boot path: %s)", g.Name, path)
 		}
+
 		if len(g.Template.Boot.APIServerIPs) == 0 {
 			return journal.Fail, "the launch template of " + g.Name + " has no address for the API server"
 		}
+
 		config, known := w.Configs[g.Name]
 		switch {
 		case w.Spec.UsesNoneDNS() && !known:
@@ -101,6 +105,7 @@ func checkWorkerTemplates(_ context.Context, w step.Snapshot) (journal.Verdict, 
 			return journal.Fail, "the node configuration of " + g.Name + " still uses gossip"
 		}
 	}
+
 	return journal.Pass, "new workers do not need gossip to find the API"
 }
 
@@ -110,16 +115,19 @@ func (up updater) updateControlPlane(ctx context.Context, w step.Snapshot, s pla
 	if none {
 		name += " and do not use gossip"
 	}
+
 	rendered := func(_ context.Context, w step.Snapshot) (journal.Verdict, string) {
 		return checkControlPlaneTemplates(w, release, none)
 	}
 	if v, _ := rendered(ctx, w); v == journal.Pass && up.isDone(w, s) {
 		return nil, nil
 	}
+
 	gates := []reconcile.Gate{up.env.VerdictGate(name, time.Minute, rendered)}
 	if up.env.UpdatesWorkers(s) {
 		gates = append(gates, up.workerTemplatesGate())
 	}
+
 	return []reconcile.Action{up.updateAction(s, append(gates, up.env.NewNodesJoinGate())...)}, nil
 }
 
@@ -137,14 +145,17 @@ func checkControlPlaneTemplates(w step.Snapshot, release kops.Release, none bool
 		case g.Template.Boot == nil:
 			return journal.Unknown, "the user data of " + g.Name + " could not be read"
 		}
+
 		// OldNodeupGroups leaves out the groups that have their own instance profile.
 		if r, err := kops.ParseRelease(cmp.Or(g.Template.Boot.KopsVersion, w.Version)); err == nil && r < release {
 			old = append(old, g)
 		}
 	}
+
 	if len(old) > 0 {
 		return journal.Fail, "the launch template of " + old[0].Name + " does not run nodeup of kOps " + release.String()
 	}
+
 	return journal.Pass, "in " + humanize.Count(len(groups), "instance group")
 }
 
@@ -154,6 +165,7 @@ func (up updater) narrowWorkersRole(ctx context.Context, w step.Snapshot, s plan
 	if v, _ := permissionsRemoved(ctx, w); v == journal.Pass && !w.IncludeDone {
 		return nil, nil
 	}
+
 	a := up.updateAction(s, up.env.VerdictGate("the workers' IAM role does not allow a gossip worker to boot", time.Minute, permissionsRemoved), up.env.NewNodesJoinGate())
 	runKops := a.Do
 	a.Do = func(ctx context.Context, logf func(string)) error {
@@ -162,5 +174,6 @@ func (up updater) narrowWorkersRole(ctx context.Context, w step.Snapshot, s plan
 		}
 		return runKops(ctx, logf)
 	}
+
 	return []reconcile.Action{a}, nil
 }

@@ -23,6 +23,7 @@ func (up updater) updateChanges(_ context.Context, w step.Snapshot, s plan.Plann
 	if up.env.UpdatesWorkers(s) {
 		roles = append(roles, cluster.RoleNode)
 	}
+
 	for _, role := range roles {
 		for _, g := range w.GroupsOf(role) {
 			if !g.Karpenter {
@@ -30,6 +31,7 @@ func (up updater) updateChanges(_ context.Context, w step.Snapshot, s plan.Plann
 			}
 		}
 	}
+
 	return append(all, up.rewrittenRoles(w, s, roles)...), nil
 }
 
@@ -67,6 +69,7 @@ func roleChanges(w step.Snapshot, detail string, roles ...cluster.Role) (all []r
 			}
 		}
 	}
+
 	return all
 }
 

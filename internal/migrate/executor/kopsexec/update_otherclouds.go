@@ -20,10 +20,12 @@ func (up updater) updateAll(_ context.Context, w step.Snapshot, s plan.Planned) 
 	if none {
 		mode = "DNS mode None"
 	}
+
 	rendered := func(s plan.State) bool {
 		s.SpecDNSNone = s.SpecDNSNone || none
 		return s.WorkerTemplates == plan.ClassSet(up.env.Problem.RenderedClass(s)) && s.ControlPlaneTemplateNoGossip == s.SpecDNSNone
 	}
+
 	return up.gateFullUpdate(w, s, mode, rendered, up.updateAction(s)), nil
 }
 
@@ -33,6 +35,7 @@ func (up updater) restoreAll(_ context.Context, w step.Snapshot, s plan.Planned)
 		return up.env.Problem.TemplatesRestored(s, cluster.RoleNode) && up.env.Problem.TemplatesRestored(s, cluster.RoleControlPlane)
 	}
 	u := up.restoringUpdates(s)[0]
+
 	return up.gateFullUpdate(w, s, "the original DNS mode", restored, reconcile.Action{
 		ID: "update", What: s.Title, Timeout: step.UpdateTimeout, Commands: []string{up.env.OldKopsCommand(u.Args()).String()},
 		Do: func(ctx context.Context, logf func(string)) error {
@@ -47,6 +50,7 @@ func (up updater) gateFullUpdate(w step.Snapshot, s plan.Planned, mode string, r
 	if v, _ := up.env.InAllStates(w, rendered); v == journal.Pass && up.isDone(w, s) {
 		return nil
 	}
+
 	runKops := update.Do
 	update.Do = func(ctx context.Context, logf func(string)) error {
 		if why := problem.SurplusBlocker(w.Spec, w.Cloud, up.env.Shell); why != "" {
@@ -54,6 +58,7 @@ func (up updater) gateFullUpdate(w step.Snapshot, s plan.Planned, mode string, r
 		}
 		return runKops(ctx, logf)
 	}
+
 	update.Gates = []reconcile.Gate{
 		up.env.VerdictGate("every instance group is configured for "+mode, time.Minute,
 			up.env.StateCheck(rendered, "the boot configurations match", "an instance group is configured for another DNS mode")),
@@ -61,6 +66,7 @@ func (up updater) gateFullUpdate(w step.Snapshot, s plan.Planned, mode string, r
 			return w.CheckNoLinkBroken(ctx)
 		}),
 	}
+
 	return []reconcile.Action{update}
 }
 

@@ -22,6 +22,7 @@ func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile
 	if err != nil {
 		return nil, err
 	}
+
 	w.IncludeDone = true
 	rolling := false
 	for _, b := range begun {
@@ -29,16 +30,20 @@ func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile
 			rolling = true
 			continue
 		}
+
 		a, err := e.rebuildAction(ctx, w, s, b)
 		if err != nil {
 			return nil, fmt.Errorf("step %s: %w", s.ID, err)
 		}
+
 		a.What, a.Do = b.What, nil
 		all = append(all, a)
 	}
+
 	if rolling {
 		all = append(all, e.replacer.RebuildRoll(w, s)...)
 	}
+
 	return all, nil
 }
 
@@ -53,16 +58,20 @@ func (e *Executor) rebuildAction(ctx context.Context, w step.Snapshot, s plan.Pl
 	if a, ok := e.replacer.Rebuild(w, s, b); ok {
 		return a, nil
 	}
+
 	if name, ok := strings.CutPrefix(b.ID, "classic/"); ok {
 		return loadbalancer.DeleteClassicAction(e.env, s, name), nil
 	}
+
 	actions, err := e.stepOf(s).ListActions(ctx, w, s)
 	if err != nil {
 		return reconcile.Action{}, err
 	}
+
 	n := slices.IndexFunc(actions, func(a reconcile.Action) bool { return a.ID == b.ID })
 	if n < 0 {
 		return reconcile.Action{}, fmt.Errorf("action %s was started by another version of Muster; resume with that version", b.ID)
 	}
+
 	return actions[n], nil
 }
