@@ -383,7 +383,7 @@ func TestADeadFirstAddressIsADelayUnlessTheBoothookProbes(t *testing.T) {
 		boot func(*cloud.BootConfig)
 		want string // "" for no delay
 	}{
-		{"a released boothook", list(false, dead, alive), delay + ", to time out, since the boothook of an earlier Muster release"},
+		{"a boothook that does not probe", list(false, dead, alive), delay + ", to time out, since its boothook does not probe"},
 		{"a boothook that probes", list(true, dead, alive), ""},
 		{"the second address is dead", list(false, alive, dead), ""},
 		{"a load balancer and kOps 1.37", func(b *cloud.BootConfig) {

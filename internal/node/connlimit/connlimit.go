@@ -52,7 +52,7 @@ func (g *limitListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	remote, _ := netip.ParseAddrPort(conn.RemoteAddr().String())
-	c := &limitedConn{Conn: conn, listener: g, source: SourceOf(remote.Addr())}
+	c := &limitedConn{Conn: conn, listener: g, source: identity.SourceOf(remote.Addr())}
 	if evicted := g.admit(c); evicted != nil {
 		_ = evicted.Close()
 	}
@@ -117,19 +117,6 @@ func (g *limitListener) stopCounting(c *limitedConn) {
 func (c *limitedConn) Close() error {
 	c.listener.stopCounting(c)
 	return c.Conn.Close()
-}
-
-// SourceOf returns what counts as one source: an IPv4 address, or an IPv6 /64, all of which one host may have. Invalid addresses are
-// one source together.
-func SourceOf(addr netip.Addr) netip.Prefix {
-	addr = addr.Unmap().WithZone("")
-	bits := addr.BitLen()
-	if addr.Is6() {
-		bits = 64
-	}
-
-	source, _ := addr.Prefix(bits) // which is zero for an invalid address
-	return source
 }
 
 // trackAuthentication is an HTTP server's ConnState. From its first request on, a connection with a certificate counts

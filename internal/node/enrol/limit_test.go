@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node/connlimit"
+	"github.com/muster-dev/muster/internal/node/identity"
 )
 
 func TestABodyThatNeverArrivesIsGivenUp(t *testing.T) {
@@ -82,25 +82,25 @@ func TestOneSourceCannotStarveAnother(t *testing.T) {
 func TestTheLimiterCountsAHostOnceAndStaysBounded(t *testing.T) {
 	now := time.Now()
 	l := newPerSourceRateLimiter[netip.Prefix](1, 1)
-	if !l.allow(connlimit.SourceOf(netip.MustParseAddr("2001:db8::1")), now) || l.allow(connlimit.SourceOf(netip.MustParseAddr("2001:db8::2")), now) {
+	if !l.allow(identity.SourceOf(netip.MustParseAddr("2001:db8::1")), now) || l.allow(identity.SourceOf(netip.MustParseAddr("2001:db8::2")), now) {
 		t.Error("two addresses of one /64 are two sources")
 	}
-	if !l.allow(connlimit.SourceOf(netip.MustParseAddr("10.0.0.1")), now) || l.allow(connlimit.SourceOf(netip.MustParseAddr("::ffff:10.0.0.1")), now) {
+	if !l.allow(identity.SourceOf(netip.MustParseAddr("10.0.0.1")), now) || l.allow(identity.SourceOf(netip.MustParseAddr("::ffff:10.0.0.1")), now) {
 		t.Error("an IPv4 address and its form in IPv6 are two sources")
 	}
 	addr := netip.MustParseAddr("11.0.0.0")
 	for range 2 * maxSources {
 		addr = addr.Next()
-		l.allow(connlimit.SourceOf(addr), now)
+		l.allow(identity.SourceOf(addr), now)
 	}
 	if got := len(l.sources); got > maxSources {
 		t.Errorf("%d sources, want at most %d", got, maxSources)
 	}
-	if l.allow(connlimit.SourceOf(addr.Next()), now) {
+	if l.allow(identity.SourceOf(addr.Next()), now) {
 		t.Error("a newcomer passes during the flood although all newcomers share one bucket")
 	}
 	later := now.Add(2 * time.Second)
-	if !l.allow(connlimit.SourceOf(addr.Next()), later) || len(l.sources) != 1 {
+	if !l.allow(identity.SourceOf(addr.Next()), later) || len(l.sources) != 1 {
 		t.Errorf("%d sources after the flood, want 1", len(l.sources))
 	}
 }

@@ -15,7 +15,6 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/muster-dev/muster/internal/node/connlimit"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
@@ -161,7 +160,7 @@ func (s *Server) allow(r *http.Request, req request, now time.Time) (allowed, au
 	if id, ok := s.cfg.Tokens.recognizes(req.Token); ok {
 		return s.authenticatedLimiter.allow(id, now), true
 	}
-	return s.anonymousLimiter.allow(connlimit.SourceOf(remoteAddr(r)), now), false
+	return s.anonymousLimiter.allow(identity.SourceOf(remoteAddr(r)), now), false
 }
 
 // decideEnrollment authorizes a new worker. The token is checked last, because redeeming it uses it up.
