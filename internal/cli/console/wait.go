@@ -33,13 +33,20 @@ type Wait struct {
 // BeginWait shows a wait on standard error. doing is a phrase such as "Reading the cluster". The caller calls [Wait.End] before it
 // prints to standard output.
 func (s Streams) BeginWait(doing string) *Wait {
-	w := &Wait{log: Verbatim(s.Err), began: time.Now(), ended: make(chan struct{})}
+	w := s.BeginShortWait(doing)
+	w.Show(doing)
+
+	return w
+}
+
+// BeginShortWait is [Streams.BeginWait] for what usually takes no time. It shows nothing in its first second.
+func (s Streams) BeginShortWait(doing string) *Wait {
+	w := &Wait{log: Verbatim(s.Err), began: time.Now(), ended: make(chan struct{}), doing: doing}
 	interval := logInterval
 	if t, ok := Redrawing(s.Err).(*Terminal); ok && IsTerminal(t) {
 		w.terminal, interval = t, redrawInterval
 	}
 
-	w.Show(doing)
 	if s.Err != nil {
 		w.ticker.Go(func() { w.tick(interval) })
 	}

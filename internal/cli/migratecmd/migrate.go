@@ -152,7 +152,7 @@ func (m *migration) next(ctx context.Context) error {
 
 // openStore opens the state store, and counts the cluster's runs. That comes before all else, so that a run which begins later is noticed.
 func (m *migration) openStore(ctx context.Context) (runs int, err error) {
-	defer m.s.BeginWait(readingTheStore).End()
+	defer m.s.BeginShortWait(readingTheStore).End()
 
 	m.store, err = m.Open(ctx, m.s)
 	if err != nil {

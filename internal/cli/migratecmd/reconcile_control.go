@@ -92,7 +92,7 @@ const readingTheStore = "Reading the state store"
 
 // readRunState reads the run under way, or else the last one.
 func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out runState, err error) {
-	defer s.BeginWait(readingTheStore).End()
+	defer s.BeginShortWait(readingTheStore).End()
 
 	out.store, err = f.Open(ctx, s)
 	if err != nil {

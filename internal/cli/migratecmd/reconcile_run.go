@@ -212,7 +212,7 @@ func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, r open
 // readHistory returns the plan of [reconcileOptions.planFile], with the state of its run.
 func (o *reconcileOptions) readHistory(ctx context.Context, s console.Streams, st store.Store) (runner.History, error) {
 	if o.plan != console.Stdin { // where a person may be typing
-		defer s.BeginWait(readingTheStore).End()
+		defer s.BeginShortWait(readingTheStore).End()
 	}
 
 	file, err := o.planFile(ctx, s, st)

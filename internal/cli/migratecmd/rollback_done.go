@@ -73,7 +73,7 @@ func printRollbackDifferences(w io.Writer, result reconcile.Result, cfg reconcil
 }
 
 func readRun(ctx context.Context, s console.Streams, cfg reconcile.Config) (runstate.Record, error) {
-	defer s.BeginWait(readingTheStore).End()
+	defer s.BeginShortWait(readingTheStore).End()
 
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
