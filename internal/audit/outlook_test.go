@@ -49,7 +49,7 @@ func TestFindingsAreResolvedByTheirDNSMode(t *testing.T) {
 	beforeRun := []string{
 		mirrorNeedsAssets, groupSetting, probePodsRefused, webhookDeadlocks, webhookIsARisk,
 		budgetBlocksToday, instanceProtected, podsAreLost, volumeInZone, nodeSettingMayBeLost,
-		DataOnNode, NextPodRefused, PodIsAwaited, MoveIsSlow, MoveIsStuck, DownWithNode, instanceSettingMayBeLost,
+		DataOnNode, NextPodRefused, PodIsAwaited, MoveIsSlow, MoveIsStuck, DownWithNode, instanceSettingMayBeLost, noRoutes,
 	}
 	seen := map[string]bool{}
 	for id, c := range findingCases(t) {
