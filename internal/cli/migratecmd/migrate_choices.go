@@ -13,7 +13,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -76,7 +75,7 @@ func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error
 		return err
 	}
 
-	sign := cloud.SignOfTerraform(seen.Spec, seen.Cloud)
+	sign := seen.SignOfTerraform()
 	switch {
 	case ask.Via != "": // the flag has settled it
 	case cmp.Or(m.flags.TargetDir, m.flags.Terraform.Binary) != "":

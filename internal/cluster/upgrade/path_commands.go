@@ -141,7 +141,7 @@ func (t *traveler) terraformScript(target shell.Target, r kops.Release, controlP
 func (t *traveler) applyControlPlane() (script shell.Script) {
 	scheme, _, _ := strings.Cut(t.Spec.Cluster.At("configBase").Text(), "://")
 	objectType := kops.ObjectType(scheme)
-	selectShared := fmt.Sprintf(`$1 == "resource " && ($2 == "%s" || $2 == "aws_iam_role_policy") && $4 !~ /^nodeupconfig-/ { print "-target=" $2 "." $4 }`, objectType)
+	selectShared := fmt.Sprintf(`/^resource "(%s|aws_iam_role_policy)" / { if ($4 !~ /^nodeupconfig-/) print "-target=" $2 "." $4 }`, objectType)
 
 	addresses := t.cluster().ControlPlaneAddresses()
 	if len(addresses) == 0 {

@@ -261,6 +261,9 @@ func (c *Cluster) Facts() describe.Facts {
 	}
 }
 
+// SignOfTerraform returns why Terraform seems to manage the cluster; empty if nothing says so.
+func (c *Cluster) SignOfTerraform() string { return cloud.SignOfTerraform(c.Spec, c.Cloud) }
+
 // Audit returns what was read from the state store, cloud and nodes as input for the audit, without probe results.
 func (c *Cluster) Audit() audit.Input {
 	in := audit.Input{Spec: c.Spec, Manifest: c.Features, Version: c.Version, Cloud: c.Cloud, Nodes: c.Nodes, Inspection: c.Inspection, Store: &audit.Store{
