@@ -25,8 +25,7 @@ func TestTheFactsOfAQuestionReachTheTerminalIfTheOutputGoesElsewhere(t *testing.
 	}
 }
 
-// Release 16d3eb5 asked nothing in muster approve.
-func TestApproveAsksAboutAMissingBackupOnlyIfItsOutputIsOnTheTerminal(t *testing.T) {
+func TestApproveAsksAboutAMissingBackupAlsoIfItsOutputIsRedirected(t *testing.T) {
 	t.Setenv("TERM", "xterm")
 	for _, redirected := range []bool{false, true} {
 		r := newStoredRun(t, plan.Planned{ID: plan.StepRollControlPlane, NeedsApproval: true})
@@ -40,11 +39,9 @@ func TestApproveAsksAboutAMissingBackupOnlyIfItsOutputIsOnTheTerminal(t *testing
 		cmd.SetArgs([]string{"approve", "atlas.k8s.local", "--state", r.state, "--step", "1"})
 		ended := make(chan error, 1)
 		go func() { ended <- cmd.ExecuteContext(t.Context()) }()
-		if !redirected {
-			term.Answer(`^Replace the control plane without a backup`, "no")
-		}
-		if err := <-ended; (err == nil) != redirected {
-			t.Errorf("redirected: %t; the answer no gives %v", redirected, err)
+		term.Answer(`^Replace the control plane without a backup`, "no")
+		if err := <-ended; err == nil {
+			t.Errorf("redirected: %t; the step was approved after the answer no", redirected)
 		}
 	}
 }

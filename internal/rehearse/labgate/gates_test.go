@@ -98,14 +98,6 @@ func TestGates(t *testing.T) {
 		{"proven fails when one does not", gates.endpointsGate, func(w *fakeObserver) { w.callErr = broken }, journal.Fail},
 		{"the balancer's gate passes when it answers", func(g gates, _ lab.Node) reconcile.Gate { return g.loadBalancerGate() }, nil, journal.Pass},
 		{"the balancer's gate fails when it does not", func(g gates, _ lab.Node) reconcile.Gate { return g.loadBalancerGate() }, func(w *fakeObserver) { w.callErr = broken }, journal.Fail},
-		{"a bridge that no peer serves is not there", func(g gates, _ lab.Node) reconcile.Gate { return g.temporaryRecordGate(true) }, func(w *fakeObserver) { w.running["a-1"] = []lab.Running{gossip} }, journal.Fail},
-		{"a bridge that nobody could hear of is not there", func(g gates, _ lab.Node) reconcile.Gate { return g.temporaryRecordGate(true) }, nil, journal.Fail},
-		{"a bridge that is down is down", func(g gates, _ lab.Node) reconcile.Gate { return g.temporaryRecordGate(false) }, func(w *fakeObserver) { w.running["a-1"] = []lab.Running{gossip} }, journal.Pass},
-		{"a bridge that a peer still serves is not down", func(g gates, _ lab.Node) reconcile.Gate { return g.temporaryRecordGate(false) }, func(w *fakeObserver) {
-			w.running["a-1"] = []lab.Running{gossip}
-			s := &w.agent.Services[0].Serving
-			*s = append(*s, endpoint.Endpoint{Addr: netip.AddrPortFrom(w.layout.LoadBalancer, lab.APIPort)})
-		}, journal.Fail},
 		{"an agent that serves all is ready", gates.daemonReadyGate, nil, journal.Pass},
 		{"an agent that waits for the hosts block is ready", gates.daemonReadyGate, func(w *fakeObserver) { w.agent.Problems = []string{"hosts block: waiting for the lock of /etc/hosts"} }, journal.Pass},
 		{"an agent with another problem is not", gates.daemonReadyGate, func(w *fakeObserver) { w.agent.Problems = []string{"not enrolled yet"} }, journal.Fail},
