@@ -11,7 +11,9 @@ import (
 	"os"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
+	"testing"
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
@@ -60,12 +62,23 @@ var (
 	ruleField = regexp.MustCompile(`(?m)^ +(\w+) += [\["]*(?:aws_security_group\.)?(.*?)(?:\.id)?["\]]*$`)
 )
 
+// describeRule returns the same text for a rule of EC2's and for kOps's Terraform of it. Only four protocols have ports (EC2 API Reference,
+// IpPermission). For the others, such as Calico's IP-in-IP, kOps writes ports that Terraform requires and EC2 ignores.
 func describeRule(group, protocol, from, to, source string) string {
-	if protocol == "-1" {
+	protocol = strings.Replace(protocol, "58", "icmpv6", 1)
+	if !slices.Contains([]string{"tcp", "udp", "icmp", "icmpv6"}, protocol) {
 		from, to = "", ""
 	}
-	protocol = strings.Replace(protocol, "58", "icmpv6", 1)
 	return strings.ReplaceAll(fmt.Sprintf("%s from %s: %s %s to %s", group, source, protocol, from, to), ".", "-")
+}
+
+func TestPortsTellRulesApartOnlyIfTheirProtocolHasPorts(t *testing.T) {
+	for protocol, hasPorts := range map[string]bool{"tcp": true, "udp": true, "icmp": true, "58": true, "4": false, "-1": false} {
+		differ := describeRule("masters", protocol, "0", "0", "nodes") != describeRule("masters", protocol, "0", "65535", "nodes")
+		if differ != hasPorts {
+			t.Errorf("protocol %s: that rules with other ports differ is %t, want %t", protocol, differ, hasPorts)
+		}
+	}
 }
 
 // generatedRules returns the ingress rules of a new cluster, and leaves its files in grantsDir.
