@@ -82,7 +82,7 @@ func (s sources) describeResult(test string) string {
 
 	result := "not run"
 	switch {
-	case r.Commit == "" && latest.FailedSince != "":
+	case latest.FailedSince != "" && (r.Commit == "" || latest.Passed == ""):
 		return "**failed**"
 	case r.Commit == "" && latest.Passed != "", slices.Contains(r.Passed, test):
 		result = "passed"
