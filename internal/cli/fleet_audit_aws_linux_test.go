@@ -68,7 +68,8 @@ func storeGolden(t testing.TB, st store.Store, file fixture.GoldenFile, at store
 		t.Fatal(err)
 	}
 	docs := regexp.MustCompile(`(?m)^---$`).Split(strings.NewReplacer(spec.Name, string(at), "us-test-1", awstest.Region).Replace(string(data)), -1)
-	objects := map[string]string{at.Config(): docs[0], at.KopsVersion(): file.Kops.Version}
+	config := regexp.MustCompile(`configBase: .*`).ReplaceAllString(docs[0], "configBase: "+emulatedState+"/"+string(at))
+	objects := map[string]string{at.Config(): config, at.KopsVersion(): file.Kops.Version}
 	for i, doc := range docs {
 		if strings.Contains(doc, "kind: InstanceGroup") {
 			objects[at.Group(fmt.Sprint("group-", i))] = doc
