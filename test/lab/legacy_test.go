@@ -80,7 +80,7 @@ func TestLabKopssGossipIsSeen(t *testing.T) {
 		if err := gossips("at first", true, lab.Peer); err != nil {
 			return err
 		}
-		if err := l.StopPeer(ctx, worker.Name); err != nil {
+		if err := l.PowerOff(ctx, worker.Name); err != nil {
 			return err
 		}
 		if err := gossips("without a peer", false); err != nil {

@@ -92,15 +92,6 @@ func (l *Lab) writeToken(m *machine) error {
 	return os.WriteFile(m.path("token"), []byte(token.Text()+"\n"), 0o600)
 }
 
-// StopPeer removes muster-peer from a node.
-func (l *Lab) StopPeer(ctx context.Context, name string) error {
-	m, err := l.machine(name)
-	if err != nil {
-		return err
-	}
-	return m.stop(ctx, Peer)
-}
-
 // restart restarts a component with a new configuration. A node that is off gets the new configuration when it boots.
 func (l *Lab) restart(ctx context.Context, m *machine, p Component) error {
 	m.mu.Lock()
