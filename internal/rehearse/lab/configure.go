@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"encoding/json"
 	"errors"
 	"io/fs"
 	"net/netip"
@@ -142,10 +143,13 @@ func (m *machine) processSpec(l *Lab, p Component) (proc.Spec, error) {
 	if _, err := os.Stat(config); !errors.Is(err, fs.ErrNotExist) {
 		return spec, err
 	}
+	var data []byte
 	if spec.Path == l.cfg.Binaries.Muster {
-		return spec, writeJSON(config, content)
+		data, err = json.MarshalIndent(content, "", "  ")
+		data = append(data, '\n')
+	} else {
+		data, err = yaml.Marshal(content)
 	}
-	data, err := yaml.Marshal(content)
 	if err != nil {
 		return spec, err
 	}

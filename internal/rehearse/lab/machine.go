@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -16,7 +15,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/hosts"
@@ -112,7 +110,8 @@ func (m *machine) prepare(l *Lab) error {
 	if m.Role == identity.ControlPlane {
 		return l.issueAPIServerCert(m)
 	}
-	return l.issueKubeletCert(m)
+	// The fake kubelet has a node's certificate, with which it may register itself only.
+	return l.issueClientCert(m.path("kubelet"), "system:node:"+m.Name, "system:nodes")
 }
 
 func newGossipKeyBase64() string {
@@ -303,12 +302,4 @@ func (m *machine) logTails() string {
 		}
 	}
 	return b.String()
-}
-
-func writeJSON(path string, v any) error {
-	data, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(path, append(data, '\n'), 0o644)
 }

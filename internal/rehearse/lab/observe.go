@@ -239,9 +239,9 @@ func (r Running) GossipSockets() (sockets []proc.Socket) {
 
 // Report returns the status of a node daemon.
 func (l *Lab) Report(ctx context.Context, name string, p Component) (status.Report, error) {
-	at, err := l.Socket(name, p)
+	m, err := l.machine(name)
 	if err != nil {
 		return status.Report{}, err
 	}
-	return status.FetchReport(ctx, at)
+	return status.FetchReport(ctx, config.Status{Socket: m.statusSocketPath(p)})
 }

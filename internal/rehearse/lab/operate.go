@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/disk/atomicfile"
-	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
@@ -351,13 +350,4 @@ func (l *Lab) HostsFile(name string) (string, error) {
 		return "", err
 	}
 	return m.path("hosts"), nil
-}
-
-// Socket returns the address of a node daemon's status.
-func (l *Lab) Socket(name string, p Component) (config.Status, error) {
-	m, err := l.machine(name)
-	if err != nil {
-		return config.Status{}, err
-	}
-	return config.Status{Socket: m.statusSocketPath(p)}, nil
 }

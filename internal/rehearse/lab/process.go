@@ -143,11 +143,6 @@ func (l *Lab) issueAPIServerCert(m *machine) error {
 	return writeKeyPair(m.path("apiserver"), der, key)
 }
 
-// issueKubeletCert issues the certificate of a worker's fake kubelet: a node's, which may register itself only.
-func (l *Lab) issueKubeletCert(m *machine) error {
-	return l.issueClientCert(m.path("kubelet"), "system:node:"+m.Name, "system:nodes")
-}
-
 // writeKeyPair writes the certificate to base.crt and the private key to base.key, in PEM.
 func writeKeyPair(base string, der []byte, key crypto.Signer) error {
 	secret, err := x509.MarshalPKCS8PrivateKey(key)
