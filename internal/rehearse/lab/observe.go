@@ -1,7 +1,9 @@
 package lab
 
 import (
+	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -84,38 +86,43 @@ const SamplesFile = "probes.ndjson"
 func (m *machine) samplesFile() (path string) { return m.path(SamplesFile) }
 
 // readSamples adds to the node's tally the API probe results that its prober has written since the last call.
-func (m *machine) readSamples() error {
+func (m *machine) readSamples() (err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	f, err := os.Open(m.samplesFile())
+	m.probes.offset, err = ReadSamples(m.samplesFile(), m.probes.offset, m.probes.Add)
+	return err
+}
+
+// ReadSamples passes to take every complete line of a prober's growing file from offset on, and returns the offset of
+// the first line that it has not passed.
+func ReadSamples(path string, offset int64, take func(probe.Sample)) (int64, error) {
+	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the prober has not started yet
+		return offset, nil // the prober has not started yet
 	}
 	if err != nil {
-		return err
+		return offset, err
 	}
 	defer f.Close()
-	if _, err := f.Seek(m.probes.offset, io.SeekStart); err != nil {
-		return err
+	if _, err := f.Seek(offset, io.SeekStart); err != nil {
+		return offset, err
 	}
-	counted := &countingReader{r: f}
-	partial, err := m.probes.Read(counted)
-	if err != nil {
-		return err
+	lines := bufio.NewReader(f)
+	for {
+		line, err := lines.ReadBytes('\n')
+		if errors.Is(err, io.EOF) {
+			return offset, nil
+		}
+		if err != nil {
+			return offset, err
+		}
+		var s probe.Sample
+		if err := json.Unmarshal(line, &s); err != nil {
+			return offset, fmt.Errorf("sample %.80q: %w", line, err)
+		}
+		offset += int64(len(line))
+		take(s)
 	}
-	m.probes.offset += counted.n - int64(len(partial))
-	return nil
-}
-
-type countingReader struct {
-	r io.Reader
-	n int64
-}
-
-func (c *countingReader) Read(p []byte) (int, error) {
-	n, err := c.r.Read(p)
-	c.n += int64(n)
-	return n, err
 }
 
 // restartProbeTally records that the node was off. Its prober was killed, perhaps in the middle of a line, which is

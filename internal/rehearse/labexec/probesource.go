@@ -1,17 +1,13 @@
 package labexec
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/timing"
 )
@@ -33,7 +29,7 @@ const pollInterval = 200 * time.Millisecond
 // the lab does not answer for a while none are lost: its probers keep writing.
 func (w Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {
 	all := &probe.ProbeSourceGroup{Sink: sink}
-	readers := make(map[string]*sampleFile)
+	offsets := make(map[string]int64)
 	for first := true; ; {
 		files, err := w.Lab.Samples(ctx)
 		switch {
@@ -42,7 +38,7 @@ func (w Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample))
 		case errors.Is(err, labctl.ErrNoLab):
 			return fmt.Errorf("watch the lab's workers: %w", err)
 		case err == nil:
-			if err := readSamples(all, readers, files, first); err != nil {
+			if err := readSamples(all, offsets, files, first); err != nil {
 				return err
 			}
 			first = false
@@ -55,63 +51,23 @@ func (w Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample))
 
 // readSamples adds the new samples of each worker's file. On the first call it only
 // skips those that are there.
-func readSamples(all *probe.ProbeSourceGroup, readers map[string]*sampleFile, files map[string]string, first bool) error {
+func readSamples(all *probe.ProbeSourceGroup, offsets map[string]int64, files map[string]string, first bool) error {
 	for name, path := range files {
-		t := readers[name]
-		if t == nil {
-			t = &sampleFile{path: path}
-			readers[name] = t
-		}
 		take := func(s probe.Sample) { all.Add(name, s) }
 		if first {
 			take = func(probe.Sample) {}
 		}
-		if err := t.readNew(take); err != nil {
+		offset, err := lab.ReadSamples(path, offsets[name], take)
+		if err != nil {
 			return fmt.Errorf("watch %s: %w", name, err)
 		}
+		offsets[name] = offset
 	}
-	for name := range readers {
+	for name := range offsets {
 		if _, there := files[name]; !there {
-			delete(readers, name)
+			delete(offsets, name)
 			all.Remove(name)
 		}
 	}
 	return nil
-}
-
-// sampleFile is a prober's growing file of samples, read up to offset.
-type sampleFile struct {
-	path   string
-	offset int64
-}
-
-// readNew passes every new complete line to take.
-func (t *sampleFile) readNew(take func(probe.Sample)) error {
-	f, err := os.Open(t.path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // its prober has not started
-	}
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if _, err := f.Seek(t.offset, io.SeekStart); err != nil {
-		return err
-	}
-	lines := bufio.NewReader(f)
-	for {
-		line, err := lines.ReadBytes('\n')
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		t.offset += int64(len(line))
-		var s probe.Sample
-		if err := json.Unmarshal(line, &s); err != nil {
-			return fmt.Errorf("sample %.80q: %w", line, err)
-		}
-		take(s)
-	}
 }

@@ -21,7 +21,7 @@ func TestAWorkersFileIsFollowed(t *testing.T) {
 	all, got := heard()
 	path := filepath.Join(t.TempDir(), "probes.ndjson")
 	files := map[string]string{"one": path}
-	readers := make(map[string]*sampleFile)
+	offsets := make(map[string]int64)
 	write := func(text string) {
 		t.Helper()
 		f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
@@ -35,7 +35,7 @@ func TestAWorkersFileIsFollowed(t *testing.T) {
 	}
 	follow := func(first bool) {
 		t.Helper()
-		if err := readSamples(all, readers, files, first); err != nil {
+		if err := readSamples(all, offsets, files, first); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -52,12 +52,12 @@ func TestAWorkersFileIsFollowed(t *testing.T) {
 		t.Errorf("passed on (-want +got):\n%s", diff)
 	}
 	write("{nothing\n")
-	if err := readSamples(all, readers, files, false); err == nil {
+	if err := readSamples(all, offsets, files, false); err == nil {
 		t.Error("a line that is no sample was read")
 	}
 	delete(files, "one")
 	follow(false)
-	if len(readers) != 0 {
+	if len(offsets) != 0 {
 		t.Error("a worker that is gone is still followed")
 	}
 }
