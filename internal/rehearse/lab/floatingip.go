@@ -60,10 +60,7 @@ func (l *Lab) StartFloatingIPs(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		m.mu.Lock()
-		m.wanted[FloatingIPDaemon] = true
-		m.mu.Unlock()
-		if err := m.startWanted(ctx, l, FloatingIPDaemon); err != nil {
+		if err := l.addComponent(ctx, m, FloatingIPDaemon); err != nil {
 			return err
 		}
 	}

@@ -174,14 +174,7 @@ func (l *Lab) JoinGossip(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	m.mu.Lock()
-	m.wanted[Peer] = true
-	up := m.off || m.isRunningLocked(Peer)
-	if !up {
-		err = m.start(ctx, l, Peer)
-	}
-	m.mu.Unlock()
-	if err != nil {
+	if err := l.addComponent(ctx, m, Peer); err != nil {
 		return err
 	}
 	return m.awaitDaemons(ctx)

@@ -132,7 +132,7 @@ func (l *Lab) startWorkerEnrolmentService(ctx context.Context, m *machine) error
 	if !m.legacy {
 		return l.restart(ctx, m, Peer)
 	}
-	if err := l.addAgent(ctx, m); err != nil {
+	if err := l.addComponent(ctx, m, Agent); err != nil {
 		return err
 	}
 	return m.awaitDaemons(ctx)
@@ -144,15 +144,15 @@ func (m *machine) setServesWorkerEnrolment(yes bool) {
 	m.discovery = yes
 }
 
-// addAgent adds muster-agent to what a node runs at boot, and starts it unless it runs or the node is off.
-func (l *Lab) addAgent(ctx context.Context, m *machine) error {
+// addComponent adds p to what a node runs at boot, and starts it unless it runs or the node is off.
+func (l *Lab) addComponent(ctx context.Context, m *machine, p Component) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.wanted[Agent] = true
-	if m.off || m.isRunningLocked(Agent) {
+	m.wanted[p] = true
+	if m.off || m.isRunningLocked(p) {
 		return nil
 	}
-	return m.start(ctx, l, Agent)
+	return m.start(ctx, l, p)
 }
 
 // LeaveGossip replaces muster-peer by muster-agent on a control-plane node. In between the node serves no stream,
@@ -168,7 +168,7 @@ func (l *Lab) LeaveGossip(ctx context.Context, name string) error {
 	if err := m.stop(ctx, Peer); err != nil {
 		return err
 	}
-	return l.addAgent(ctx, m)
+	return l.addComponent(ctx, m, Agent)
 }
 
 // ExposeDiscovery adds a load balancer listener for the service that enrolls workers and sends them API addresses.
