@@ -131,11 +131,7 @@ func (l *Lab) restartPublishers(ctx context.Context) error {
 	if !l.UsesKopsGossip() {
 		return nil
 	}
-	for _, n := range l.Layout().ControlPlane() {
-		m, err := l.machine(n.Name)
-		if err != nil {
-			return err
-		}
+	for m := range l.machinesOf(l.Layout().ControlPlane()) {
 		if err := l.restart(ctx, m, Peer); err != nil {
 			return err
 		}

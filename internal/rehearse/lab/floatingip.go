@@ -55,11 +55,7 @@ func (l *Lab) StartFloatingIPs(ctx context.Context) error {
 	if _, err := l.addNamespace(ctx, "witness.lab", layout.referenceAddr(), l.path("witness.hosts")); err != nil {
 		return err
 	}
-	for _, n := range layout.ControlPlane() {
-		m, err := l.machine(n.Name)
-		if err != nil {
-			return err
-		}
+	for m := range l.machinesOf(layout.ControlPlane()) {
 		if err := l.addComponent(ctx, m, FloatingIPDaemon); err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -258,6 +259,18 @@ func (l *Lab) machine(name string) (*machine, error) {
 	return m, nil
 }
 
+// machinesOf yields the machines of nodes, except those that have just been removed.
+func (l *Lab) machinesOf(nodes []Node) iter.Seq[*machine] {
+	return func(yield func(*machine) bool) {
+		for _, n := range nodes {
+			m, err := l.machine(n.Name)
+			if err == nil && !yield(m) {
+				return
+			}
+		}
+	}
+}
+
 // ErrNoNode says that the lab has no node of that name.
 var ErrNoNode = errors.New("the lab has no node")
 
@@ -297,17 +310,13 @@ func (l *Lab) addNamespaces(ctx context.Context, layout Layout) error {
 	if l.net == nil {
 		return nil
 	}
-	for _, n := range layout.Nodes {
-		m, err := l.machine(n.Name)
-		if err != nil {
-			return err
-		}
-		if m.space, err = l.addNamespace(ctx, n.Name, n.Addr, m.path("hosts")); err != nil {
+	var err error
+	for m := range l.machinesOf(layout.Nodes) {
+		if m.space, err = l.addNamespace(ctx, m.Name, m.Addr, m.path("hosts")); err != nil {
 			return err
 		}
 	}
 	if layout.LoadBalancer.IsValid() {
-		var err error
 		if l.balancerSpace, err = l.addNamespace(ctx, "load-balancer", layout.LoadBalancer, l.path("load-balancer.hosts")); err != nil {
 			return err
 		}

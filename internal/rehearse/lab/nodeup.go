@@ -23,11 +23,7 @@ const nodeupInterval = 200 * time.Millisecond
 func (l *Lab) runNodeups(ctx context.Context) error {
 	for range timing.Ticks(ctx, nodeupInterval) {
 		var tries sync.WaitGroup
-		for _, n := range l.Layout().Workers() {
-			m, err := l.machine(n.Name)
-			if err != nil {
-				continue // it has just been removed
-			}
+		for m := range l.machinesOf(l.Layout().Workers()) {
 			if bootID, booting := m.isBooting(); booting {
 				tries.Go(func() { m.setBootResult(bootID, l.nodeup(ctx, m, bootID)) })
 			}

@@ -66,13 +66,9 @@ func (m *machine) observation() Observation {
 // is left unread when a node is powered off.
 func (l *Lab) collectSamples(ctx context.Context) error {
 	for range timing.Ticks(ctx, 200*time.Millisecond) {
-		for _, n := range l.Layout().Workers() {
-			m, err := l.machine(n.Name)
-			if err != nil {
-				continue // it has just been removed
-			}
+		for m := range l.machinesOf(l.Layout().Workers()) {
 			if err := m.readSamples(); err != nil {
-				return fmt.Errorf("samples of %s: %w", n.Name, err)
+				return fmt.Errorf("samples of %s: %w", m.Name, err)
 			}
 		}
 	}

@@ -35,22 +35,23 @@ func (l *Lab) startAll(ctx context.Context) error {
 		return err
 	}
 	var starts errgroup.Group
-	for _, n := range layout.ControlPlane() {
+	for m := range l.machinesOf(layout.ControlPlane()) {
 		starts.Go(func() error {
-			m, err := l.machine(n.Name)
-			if err != nil {
-				return err
-			}
 			m.setComponents(l.controlPlaneComponents()...)
 			m.discovery = l.cfg.Start != cluster.Gossip
-			return l.PowerOn(ctx, n.Name)
+			return m.boot(ctx, l)
 		})
 	}
 	if err := starts.Wait(); err != nil {
 		return err
 	}
-	for _, n := range layout.Workers() {
-		starts.Go(func() error { return l.startWorker(ctx, n.Name) })
+	for m := range l.machinesOf(layout.Workers()) {
+		starts.Go(func() error {
+			if err := l.setWorkerComponents(m); err != nil {
+				return err
+			}
+			return m.boot(ctx, l)
+		})
 	}
 	if err := starts.Wait(); err != nil {
 		return err
@@ -73,35 +74,19 @@ func (l *Lab) controlPlaneComponents() []Component {
 	}
 }
 
-// startWorker starts a worker with its initial components.
-func (l *Lab) startWorker(ctx context.Context, name string) error {
-	m, err := l.machine(name)
-	if err != nil {
-		return err
-	}
-	if err := l.setWorkerComponents(m); err != nil {
-		return err
-	}
-	return l.PowerOn(ctx, name)
-}
-
 // awaitWorkers waits until every worker reaches the API by its DNS name, except those created unable to join.
 func (l *Lab) awaitWorkers(ctx context.Context) error {
-	for _, n := range l.Layout().Workers() {
-		m, err := l.machine(n.Name)
-		if err != nil {
-			return err
-		}
+	for m := range l.machinesOf(l.Layout().Workers()) {
 		began := time.Now()
-		err = poll(ctx, func() (bool, error) {
+		err := poll(ctx, func() (bool, error) {
 			if err := m.checkProcessesRun(); err != nil {
 				return false, err
 			}
-			o, err := l.Observe(n.Name)
+			o, err := l.Observe(m.Name)
 			return err == nil && (o.Stranded || o.Streak["name"] >= 3), err
 		})
 		if err != nil {
-			return fmt.Errorf("worker %s cannot reach the API after %s: %w%s", n.Name, humanize.Duration(time.Since(began)), err, m.logTails())
+			return fmt.Errorf("worker %s cannot reach the API after %s: %w%s", m.Name, humanize.Duration(time.Since(began)), err, m.logTails())
 		}
 	}
 	return nil
