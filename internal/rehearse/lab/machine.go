@@ -237,15 +237,7 @@ func (m *machine) start(ctx context.Context, l *Lab, p Component) error {
 // isRunningLocked reports whether a component runs. The caller holds m.mu.
 func (m *machine) isRunningLocked(p Component) bool {
 	process := m.running[p]
-	if process == nil {
-		return false
-	}
-	select {
-	case <-process.Exited():
-		return false
-	default:
-		return true
-	}
+	return process != nil && process.State() == nil
 }
 
 // stopGrace is how long a process may take to stop: the two seconds that the node daemons promise, and some for a busy

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"time"
@@ -135,19 +136,21 @@ func (m *machine) restartProbeTally() {
 
 // RunningComponents returns the lab's components that run on a node. Unlike [Lab.Running] it does not read the kernel's
 // tables of sockets, which probes make long.
-func (l *Lab) RunningComponents(name string) (alive []Component, err error) {
+func (l *Lab) RunningComponents(name string) ([]Component, error) {
 	m, err := l.machine(name)
 	if err != nil {
 		return nil, err
 	}
+	return slices.Collect(maps.Keys(m.liveProcesses())), nil
+}
+
+// liveProcesses returns the processes on the node that have not ended.
+func (m *machine) liveProcesses() map[Component]*proc.Process {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for p := range m.running {
-		if m.isRunningLocked(p) {
-			alive = append(alive, p)
-		}
-	}
-	return alive, nil
+	live := maps.Clone(m.running)
+	maps.DeleteFunc(live, func(p Component, _ *proc.Process) bool { return !m.isRunningLocked(p) })
+	return live
 }
 
 // Running is one process on a node, according to the kernel.
@@ -165,14 +168,7 @@ func (l *Lab) Running(name string) ([]Running, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.mu.Lock()
-	processes := make(map[Component]*proc.Process, len(m.running))
-	for p, process := range m.running {
-		if m.isRunningLocked(p) {
-			processes[p] = process
-		}
-	}
-	m.mu.Unlock()
+	processes := m.liveProcesses()
 	// Read before those of each process, so that a socket opened in between is not attributed to an unknown process.
 	listening, err := m.listeners(processes)
 	if err != nil {

@@ -21,13 +21,11 @@ type Usage struct {
 // Usage returns the memory and CPU time of the process. If it has ended, the error is [os.ErrProcessDone].
 func (p *Process) Usage() (Usage, error) {
 	usage, err := ReadUsage(p.pid)
-	select {
-	case <-p.exited:
+	if p.State() != nil {
 		// The ID may be another process's by now, and so may the usage read.
 		return Usage{}, fmt.Errorf("usage of %s: %w", p, os.ErrProcessDone)
-	default:
-		return usage, err
 	}
+	return usage, err
 }
 
 // ReadUsage reads the usage of a process from /proc. If there is no such process, or only a zombie, the error is
