@@ -140,13 +140,10 @@ func (s *server) watchSlices(w http.ResponseWriter, r *http.Request) {
 
 // streamChanges sends EndpointSlice changes and bookmarks to a watch until it times out or either side ends it.
 func (s *server) streamChanges(r *http.Request, stream *eventStream, options watchOptions) {
-	end := time.NewTimer(options.timeout)
-	defer end.Stop()
+	end := time.After(options.timeout)
 	var bookmarkTick <-chan time.Time // nil without bookmarks
 	if options.bookmarks {
-		ticker := time.NewTicker(s.cfg.BookmarkInterval)
-		defer ticker.Stop()
-		bookmarkTick = ticker.C
+		bookmarkTick = time.Tick(s.cfg.BookmarkInterval)
 	}
 	for {
 		now := s.latest.Load()
@@ -158,7 +155,7 @@ func (s *server) streamChanges(r *http.Request, stream *eventStream, options wat
 		case <-now.changed:
 		case <-bookmarkTick:
 			err = stream.sendBookmark(*s.latest.Load())
-		case <-end.C:
+		case <-end:
 			return
 		case <-s.draining:
 			return

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Lab is the lab that faults are injected into.
@@ -177,10 +178,7 @@ func (s *Injection) Run(ctx context.Context, l Lab, logf func(string)) error {
 	if err != nil || repair == nil {
 		return err
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(repairDelay):
-	}
+	_ = timing.Sleep(ctx, repairDelay) // the repair is due either way
 	repairing, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	if err := repair(repairing); err != nil {

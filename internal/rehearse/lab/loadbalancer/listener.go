@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 const (
@@ -94,10 +96,7 @@ func (l *listener) serve(goroutines *sync.WaitGroup) {
 		}
 		if err != nil {
 			l.log.Warn("load balancer cannot accept", "listener", l.name, "reason", err)
-			select {
-			case <-l.ctx.Done():
-			case <-time.After(acceptRetryDelay):
-			}
+			_ = timing.Sleep(l.ctx, acceptRetryDelay) // if the listener ends, the next accept says so
 			continue
 		}
 		l.accepted.Add(1)

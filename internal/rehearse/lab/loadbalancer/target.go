@@ -38,17 +38,15 @@ func (l *listener) healthCheckLoop(t *target) {
 	defer t.cancel()
 	for {
 		check := l.check.Load()
-		next := time.NewTimer(check.interval)
+		next := time.After(check.interval)
 		err := check.run(t.ctx, t.addr)
 		if t.ctx.Err() != nil {
-			next.Stop()
 			return
 		}
 		l.recordCheck(t, check, err)
 		select {
-		case <-next.C:
+		case <-next:
 		case <-t.ctx.Done():
-			next.Stop()
 			return
 		}
 	}

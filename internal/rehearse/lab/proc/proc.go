@@ -166,12 +166,10 @@ func (p *Process) Stop(ctx context.Context, grace time.Duration) error {
 	if err := p.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
-	graceTimer := time.NewTimer(grace)
-	defer graceTimer.Stop()
 	select {
 	case <-p.exited:
 		return nil
-	case <-graceTimer.C:
+	case <-time.After(grace):
 		p.log.Warn("process ignores SIGTERM; killing it", "name", p.Name(), "pid", p.pid, "grace", grace)
 	case <-ctx.Done():
 	}
