@@ -99,13 +99,8 @@ func (l Layout) ControlPlane() []Node { return l.withRole(identity.ControlPlane)
 // Workers returns the workers.
 func (l Layout) Workers() []Node { return l.withRole(identity.Worker) }
 
-func (l Layout) withRole(role identity.Role) (nodes []Node) {
-	for _, n := range l.Nodes {
-		if n.Role == role {
-			nodes = append(nodes, n)
-		}
-	}
-	return nodes
+func (l Layout) withRole(role identity.Role) []Node {
+	return slices.DeleteFunc(slices.Clone(l.Nodes), func(n Node) bool { return n.Role != role })
 }
 
 // Groups returns the names of the groups with nodes of a role, in order.

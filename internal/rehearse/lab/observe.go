@@ -227,13 +227,8 @@ var gossipPorts = []uint16{config.MeshPort, kops.DNSControllerMemberlistPort, ko
 func (r Running) Gossips() bool { return r.Component == Peer || len(r.GossipSockets()) > 0 }
 
 // GossipSockets returns the sockets of r on gossip ports.
-func (r Running) GossipSockets() (sockets []proc.Socket) {
-	for _, s := range r.Sockets {
-		if slices.Contains(gossipPorts, s.Local.Port()) {
-			sockets = append(sockets, s)
-		}
-	}
-	return sockets
+func (r Running) GossipSockets() []proc.Socket {
+	return slices.DeleteFunc(slices.Clone(r.Sockets), func(s proc.Socket) bool { return !slices.Contains(gossipPorts, s.Local.Port()) })
 }
 
 // Report returns the status of a node daemon.

@@ -167,9 +167,7 @@ func (s *Supervisor) reap(p *Process) {
 func (s *Supervisor) killAll() error {
 	var errs []error
 	for _, p := range s.Processes() {
-		if err := p.Kill(); err != nil {
-			errs = append(errs, err)
-		}
+		errs = append(errs, p.Kill())
 	}
 	reaped := make(chan struct{})
 	go func() {

@@ -1,10 +1,10 @@
 package proc
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"os"
+	"strings"
 )
 
 // tailBytes bounds how much of the end of a log Tail reads.
@@ -20,7 +20,8 @@ func (p *Process) Tail(n int) string {
 	if err != nil {
 		return fmt.Sprintf("(no log: %v)", err)
 	}
-	return lastLines(end, n)
+	lines := strings.Split(strings.TrimRight(string(end), "\r\n"), "\n")
+	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }
 
 // readEnd returns the last max bytes of a file.
@@ -35,16 +36,4 @@ func readEnd(path string, max int64) ([]byte, error) {
 		return nil, err
 	}
 	return io.ReadAll(io.NewSectionReader(f, info.Size()-min(max, info.Size()), max))
-}
-
-func lastLines(text []byte, n int) string {
-	text = bytes.TrimRight(text, "\r\n")
-	start := len(text)
-	for range n {
-		start = bytes.LastIndexByte(text[:start], '\n')
-		if start < 0 {
-			return string(text)
-		}
-	}
-	return string(text[min(start+1, len(text)):])
 }

@@ -8,6 +8,7 @@ package stall
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -136,12 +137,7 @@ func (h History) ExplainsLoss(loss probe.Loss, failures []probe.Sample) bool {
 			during[s.Path] = !s.Began.Add(s.Took).Before(loss.Began)
 		}
 	}
-	for _, yes := range explained {
-		if yes {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(slices.Collect(maps.Values(explained)), true)
 }
 
 func earlier(a, b time.Time) time.Time {
