@@ -48,9 +48,7 @@ func FindKubernetes(apiServer, etcd string) (k Kubernetes, err error) {
 func findBinary(name, flag, given, env string) (string, error) {
 	source := flag
 	if given == "" {
-		if given = os.Getenv(env); given != "" {
-			source = "$" + env
-		}
+		source, given = "$"+env, os.Getenv(env)
 	}
 	if given == "" {
 		source, given = "PATH", name

@@ -48,11 +48,8 @@ func (s *supervisor) operationFunc(o Operation, group, node string) (func(contex
 		}
 		return func(ctx context.Context) error { return do(ctx, node) }, nil
 	}
-	onCluster := map[Operation]func(context.Context) error{
-		ExposeDiscovery: s.lab.ExposeDiscovery,
-	}
-	if do, ok := onCluster[o]; ok {
-		return do, nil
+	if o == ExposeDiscovery {
+		return s.lab.ExposeDiscovery, nil
 	}
 	return nil, fmt.Errorf("unknown lab operation %q", o)
 }

@@ -5,7 +5,6 @@ package labgate
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -89,7 +88,7 @@ func (g gates) daemonReadyGate(n lab.Node) reconcile.Gate {
 			return fail("%s", strings.Join(p, "; "))
 		}
 		for _, c := range g.observer.Layout().ControlPlane() {
-			if !reportsAPIEndpoint(r, netip.AddrPortFrom(c.Addr, lab.APIPort)) && !reportsAPIAddr(r, c.Addr) {
+			if !reportsAPIAddr(r, c.Addr) {
 				return fail("it does not know the address of %s yet", c.Name)
 			}
 		}
