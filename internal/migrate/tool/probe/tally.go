@@ -1,11 +1,6 @@
 package probe
 
 import (
-	"bufio"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"time"
@@ -164,24 +159,4 @@ func (t *Tally) Figures() []Figures {
 		all = append(all, f)
 	}
 	return all
-}
-
-// Read adds every complete line of r. An incomplete last line, left by a prober that was killed, is returned, to be
-// read again once the rest has arrived.
-func (t *Tally) Read(r io.Reader) (partial []byte, err error) {
-	lines := bufio.NewReader(r)
-	for {
-		line, err := lines.ReadBytes('\n')
-		if errors.Is(err, io.EOF) {
-			return line, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		var s Sample
-		if err := json.Unmarshal(line, &s); err != nil {
-			return nil, fmt.Errorf("sample %.80q: %w", line, err)
-		}
-		t.Add(s)
-	}
 }

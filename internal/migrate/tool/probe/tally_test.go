@@ -1,10 +1,6 @@
 package probe
 
 import (
-	"bytes"
-	"encoding/json"
-	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -169,25 +165,6 @@ func TestAPathThatWentWithARestartHidesNoLoss(t *testing.T) {
 	tally.Add(at(9000, ByName, "refused"))
 	if len(tally.Losses()) != 1 {
 		t.Errorf("%d losses; want 1", len(tally.Losses()))
-	}
-}
-
-func TestReadLeavesATornLineForLater(t *testing.T) {
-	line, err := json.Marshal(at(5, ByName, ""))
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := fmt.Sprintf("%s\n%s\n%s", line, line, line[:20])
-	var tally Tally
-	partial, err := tally.Read(strings.NewReader(text))
-	if err != nil || !bytes.Equal(partial, line[:20]) {
-		t.Errorf("unread %q, %v; want %q", partial, err, line[:20])
-	}
-	if got := tally.Figures()[0].Sent; got != 2 {
-		t.Errorf("%d samples; want 2", got)
-	}
-	if _, err := tally.Read(strings.NewReader("garbage\n")); err == nil {
-		t.Error("garbage was taken for a sample")
 	}
 }
 
