@@ -64,6 +64,7 @@ func FromEnv(name string, getenv func(string) string) Config {
 
 // Provider observes one cluster. It is safe for concurrent use.
 type Provider struct {
+	survey.Peers
 	config  Config
 	manager *arm.Client
 }
@@ -133,7 +134,9 @@ func New(c Config) (*Provider, error) {
 	if err != nil {
 		return nil, fmt.Errorf("azure: %w: %w", cloud.ErrUsage, err)
 	}
-	return &Provider{config: c, manager: manager}, nil
+	p := &Provider{config: c, manager: manager}
+	p.Peers = survey.Peers{Cluster: c.Cluster, List: p.listMachines}
+	return p, nil
 }
 
 // login fetches a token, which the calls after it share.
@@ -157,26 +160,9 @@ func (p *Provider) login(ctx context.Context) error {
 
 var aadCode = regexp.MustCompile(`AADSTS\d+`)
 
-// Seeds returns the private addresses of the live control-plane VMs, to join gossip through; an error if there is none.
-func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
-	machines, listErr := p.listMachines(ctx, func(r cluster.Role) bool { return r == cluster.RoleControlPlane })
-	seeds, err := survey.Seeds(p.config.Cluster, machines)
-	if err != nil {
-		return nil, cmp.Or(listErr, err)
-	}
-	return seeds, nil // of the scale sets that answer: some are better than none
-}
-
-// Workers returns the private addresses of the cluster's live VMs, except for the control plane and bastions.
-func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
-	return survey.Workers(p.listMachines(ctx, survey.IsWorker))
-}
-
 // listMachines returns the machines of the scale sets with a wanted role. If a scale set cannot be read, it returns both the machines of
 // the other scale sets and the error.
 func (p *Provider) listMachines(ctx context.Context, wanted func(cluster.Role) bool) (machines []survey.Machine, listErr error) {
-	ctx, cancel := survey.WithDeadline(ctx)
-	defer cancel()
 	if err := p.login(ctx); err != nil {
 		return nil, err
 	}

@@ -13,7 +13,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -65,6 +64,7 @@ func FromEnv(name string, getenv func(string) string) Config {
 
 // Provider observes one cluster. It is safe for concurrent use.
 type Provider struct {
+	survey.Peers
 	config Config
 	client *godo.Client
 }
@@ -101,26 +101,14 @@ func New(c Config) (*Provider, error) {
 	if err != nil {
 		return nil, fmt.Errorf("digitalocean: endpoint %q: %w: %w", c.Endpoint, cloud.ErrUsage, err)
 	}
-	return &Provider{config: c, client: g}, nil
+	p := &Provider{config: c, client: g}
+	p.Peers = survey.Peers{Cluster: c.Cluster, List: p.listMachines}
+	return p, nil
 }
 
-// Seeds returns the private addresses of the live control-plane droplets, to join gossip through; an error if none.
-func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
-	ctx, cancel := survey.WithDeadline(ctx)
-	defer cancel()
+func (p *Provider) listMachines(ctx context.Context, _ func(cluster.Role) bool) ([]survey.Machine, error) {
 	droplets, err := p.droplets(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return survey.Seeds(p.config.Cluster, toMachines(droplets))
-}
-
-// Workers returns the private addresses of the cluster's live droplets, except for the control plane and bastions.
-func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
-	ctx, cancel := survey.WithDeadline(ctx)
-	defer cancel()
-	droplets, err := p.droplets(ctx)
-	return survey.Workers(toMachines(droplets), err)
+	return toMachines(droplets), err
 }
 
 // Observe reads the cluster's droplets, load balancer and firewalls. The result's Gaps lists what could not be read.

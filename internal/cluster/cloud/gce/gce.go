@@ -14,7 +14,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"strings"
 
 	"golang.org/x/oauth2"
@@ -63,7 +62,10 @@ func FromEnv(name string, getenv func(string) string) Config {
 }
 
 // Provider observes one cluster. It is safe for concurrent use.
-type Provider struct{ config Config }
+type Provider struct {
+	survey.Peers
+	config Config
+}
 
 var _ cloud.Provider = (*Provider)(nil)
 
@@ -95,7 +97,9 @@ func New(c Config) (*Provider, error) {
 	for at, defaultURL := range map[*string]string{&c.Compute: computeURL, &c.Projects: projectURL, &c.Storage: storageURL} {
 		*at = strings.TrimSuffix(cmp.Or(*at, defaultURL), "/")
 	}
-	return &Provider{config: c}, nil
+	p := &Provider{config: c}
+	p.Peers = survey.Peers{Cluster: c.Cluster, List: p.listMachines}
+	return p, nil
 }
 
 // isThrottled recognises throttling, which is a 403 like a denial.
@@ -142,26 +146,9 @@ func (p *Provider) credentials(ctx context.Context) (*google.Credentials, error)
 	return google.CredentialsFromJSONWithType(ctx, p.config.Credentials, file.Type, scope)
 }
 
-// Seeds returns the private addresses of the live control-plane instances, to join gossip through; an error if none.
-func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
-	machines, listErr := p.listMachines(ctx)
-	seeds, err := survey.Seeds(p.config.Cluster, machines)
-	if err != nil {
-		return nil, cmp.Or(listErr, err)
-	}
-	return seeds, nil // of the zones that answer: some are better than none
-}
-
-// Workers returns the private addresses of the cluster's live instances, except for the control plane and bastions.
-func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
-	return survey.Workers(p.listMachines(ctx))
-}
-
 // listMachines returns the address, role and state of each machine. If a zone cannot be read, it returns both the machines of the other
 // zones and the error.
-func (p *Provider) listMachines(ctx context.Context) ([]survey.Machine, error) {
-	ctx, cancel := survey.WithDeadline(ctx)
-	defer cancel()
+func (p *Provider) listMachines(ctx context.Context, _ func(cluster.Role) bool) ([]survey.Machine, error) {
 	s, err := p.login(ctx)
 	if err != nil {
 		return nil, err

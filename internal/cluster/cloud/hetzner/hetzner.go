@@ -10,7 +10,6 @@ package hetzner
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"strconv"
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
@@ -59,6 +58,7 @@ func FromEnv(name string, getenv func(string) string) Config {
 
 // Provider observes one cluster. It is safe for concurrent use.
 type Provider struct {
+	survey.Peers
 	config Config
 	client *hcloud.Client
 }
@@ -84,7 +84,9 @@ func New(c Config) (*Provider, error) {
 	if c.Endpoint != "" {
 		options = append(options, hcloud.WithEndpoint(c.Endpoint))
 	}
-	return &Provider{config: c, client: hcloud.NewClient(options...)}, nil
+	p := &Provider{config: c, client: hcloud.NewClient(options...)}
+	p.Peers = survey.Peers{Cluster: c.Cluster, List: p.listMachines}
+	return p, nil
 }
 
 var routes = []rest.Route{
@@ -98,22 +100,11 @@ var routes = []rest.Route{
 	{Method: "GET", Path: "/images/*", Action: "images.get", Permission: "token:read"},
 }
 
-// Seeds returns the private addresses of the live control-plane servers, to join gossip through; an error if none.
-func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
-	ctx, cancel := survey.WithDeadline(ctx)
-	defer cancel()
-	machines, err := p.machines(ctx, ","+labelRole+"="+string(cluster.RoleControlPlane))
-	if err != nil {
-		return nil, err
+func (p *Provider) listMachines(ctx context.Context, wanted func(cluster.Role) bool) ([]survey.Machine, error) {
+	if wanted(cluster.RoleNode) {
+		return p.machines(ctx, "")
 	}
-	return survey.Seeds(p.config.Cluster, machines)
-}
-
-// Workers returns the private addresses of the cluster's live servers, except for the control plane and bastions.
-func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
-	ctx, cancel := survey.WithDeadline(ctx)
-	defer cancel()
-	return survey.Workers(p.machines(ctx, ""))
+	return p.machines(ctx, ","+labelRole+"="+string(cluster.RoleControlPlane))
 }
 
 // Observe reads the cluster's servers, load balancers and firewalls. The result's Gaps lists what could not be read.

@@ -67,7 +67,10 @@ type Config struct {
 }
 
 // Provider observes one cluster. It is safe for concurrent use.
-type Provider struct{ config Config }
+type Provider struct {
+	survey.Peers
+	config Config
+}
 
 var _ cloud.Provider = (*Provider)(nil)
 
@@ -101,7 +104,9 @@ func New(c Config) (*Provider, error) {
 	case a.Password == "" && a.ApplicationCredentialSecret == "" && a.TokenID == "":
 		return nil, fmt.Errorf("openstack: %w: no credentials; set OS_USERNAME and OS_PASSWORD, or OS_APPLICATION_CREDENTIAL_ID and OS_APPLICATION_CREDENTIAL_SECRET", cloud.ErrDenied)
 	}
-	return &Provider{config: c}, nil
+	p := &Provider{config: c}
+	p.Peers = survey.Peers{Cluster: c.Cluster, List: p.listMachines}
+	return p, nil
 }
 
 // session is one login.
@@ -134,23 +139,7 @@ func (p *Provider) loginWithTransport(ctx context.Context, transport func(*rest.
 	return &session{provider: client, region: gophercloud.EndpointOpts{Region: p.config.Region}}, nil
 }
 
-// Seeds returns the private addresses of the live control-plane servers, to join gossip through; an error if none.
-func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
-	machines, err := p.listMachines(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return survey.Seeds(p.config.Cluster, machines)
-}
-
-// Workers returns the private addresses of the cluster's live servers, except for the control plane and bastions.
-func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
-	return survey.Workers(p.listMachines(ctx))
-}
-
-func (p *Provider) listMachines(ctx context.Context) ([]survey.Machine, error) {
-	ctx, cancel := survey.WithDeadline(ctx)
-	defer cancel()
+func (p *Provider) listMachines(ctx context.Context, _ func(cluster.Role) bool) ([]survey.Machine, error) {
 	s, err := p.login(ctx)
 	if err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -28,6 +29,33 @@ type Machine struct {
 	UserData []byte
 }
 
+// Peers gives a provider that embeds it the methods Seeds and Workers.
+type Peers struct {
+	Cluster string
+	// List returns the cluster's machines, and may leave out those whose role is not wanted. If only some can be read, it
+	// returns both those and the error.
+	List func(ctx context.Context, wanted func(cluster.Role) bool) ([]Machine, error)
+}
+
+// Seeds returns the private addresses of the live control-plane machines, to join gossip through; an error if there is none.
+func (p Peers) Seeds(ctx context.Context) ([]netip.Addr, error) {
+	ctx, cancel := WithDeadline(ctx)
+	defer cancel()
+	machines, listErr := p.List(ctx, func(r cluster.Role) bool { return r == cluster.RoleControlPlane })
+	seeds, err := Seeds(p.Cluster, machines)
+	if err != nil {
+		return nil, cmp.Or(listErr, err)
+	}
+	return seeds, nil // of the zones or scale sets that answer: some are better than none
+}
+
+// Workers returns the private addresses of the cluster's live machines, except for the control plane and bastions.
+func (p Peers) Workers(ctx context.Context) ([]netip.Addr, error) {
+	ctx, cancel := WithDeadline(ctx)
+	defer cancel()
+	return Workers(p.List(ctx, isWorker))
+}
+
 // Seeds returns the addresses of control-plane machines that are alive, or an error of kind [cloud.ErrNotFound].
 func Seeds(name string, machines []Machine) ([]netip.Addr, error) {
 	var addrs []netip.Addr
@@ -48,7 +76,7 @@ func Seeds(name string, machines []Machine) ([]netip.Addr, error) {
 func Workers(machines []Machine, listErr error) ([]netip.Addr, error) {
 	var addrs []netip.Addr
 	for _, m := range machines {
-		if m.Alive && IsWorker(m.Role) {
+		if m.Alive && isWorker(m.Role) {
 			addrs = append(addrs, m.Addr)
 		}
 	}
@@ -58,8 +86,8 @@ func Workers(machines []Machine, listErr error) ([]netip.Addr, error) {
 	return addrs, nil
 }
 
-// IsWorker reports whether [Workers] includes machines with this role.
-func IsWorker(role cluster.Role) bool {
+// isWorker reports whether [Workers] includes machines with this role.
+func isWorker(role cluster.Role) bool {
 	return role != cluster.RoleControlPlane && role != cluster.RoleBastion
 }
 
