@@ -28,7 +28,8 @@ import (
 // Defaults of a [Transport].
 const (
 	DefaultBackoff = 250 * time.Millisecond
-	DefaultAttempt = 20 * time.Second
+	// attemptTimeout bounds one attempt, including the body. If a server needs longer, every attempt fails until the context ends.
+	attemptTimeout = 20 * time.Second
 	// maxBackoff is the longest wait between attempts, unless Retry-After is longer.
 	maxBackoff = 10 * time.Second
 	// maxBody bounds a response, in bytes. A page of 500 instances with user-data has about 20 MiB.
@@ -45,9 +46,6 @@ type Transport struct {
 	// Backoff is the first wait after a transient failure; it doubles each time,
 	// up to 10 s, and half of it is random. 0: 250 ms.
 	Backoff time.Duration
-	// Attempt is the timeout of one attempt, including the body. 0: 20 s. If it is shorter than the server needs, every
-	// attempt fails until the context ends.
-	Attempt time.Duration
 	// Throttled recognises responses that mean throttling with another status than 429. Nil: none.
 	Throttled func(status int, body []byte) bool
 	// Secrets are redacted in errors, in addition to the credentials in a request's headers: a password in a body, for
@@ -104,11 +102,7 @@ func (t *Transport) retry(req *http.Request, route Route) (*http.Response, error
 
 // attempt sends req once and reads the response's body. The last result is the Retry-After of a failure.
 func (t *Transport) attempt(req *http.Request, route Route) (*http.Response, *Error, time.Duration) {
-	timeout := t.Attempt
-	if timeout <= 0 {
-		timeout = DefaultAttempt
-	}
-	ctx, cancel := context.WithTimeout(req.Context(), timeout)
+	ctx, cancel := context.WithTimeout(req.Context(), attemptTimeout)
 	defer cancel()
 	base := t.Base
 	if base == nil {
