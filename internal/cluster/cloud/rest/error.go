@@ -51,13 +51,8 @@ func (e *Error) Error() string {
 }
 
 // Unwrap returns the kind and the causes.
-func (e *Error) Unwrap() (errs []error) {
-	for _, err := range []error{e.Kind, e.Err, e.Ended} {
-		if err != nil {
-			errs = append(errs, err)
-		}
-	}
-	return errs
+func (e *Error) Unwrap() []error {
+	return slices.DeleteFunc([]error{e.Kind, e.Err, e.Ended}, func(err error) bool { return err == nil })
 }
 
 // errorKindOfStatus returns [cloud.ErrDenied] or the like for an HTTP status. login is true for a token request.
@@ -76,8 +71,7 @@ func errorKindOfStatus(status int, login bool) error {
 
 // kindOfDial returns the kind of a failure without a response. A certificate error is permanent.
 func kindOfDial(err error) error {
-	var refused *tls.CertificateVerificationError
-	if errors.As(err, &refused) {
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
 		return cloud.ErrUsage
 	}
 	return cloud.ErrTransient
@@ -98,11 +92,8 @@ func Classify(attempt string, err error) error {
 		}
 	}
 	kind := cloud.ErrUsage
-	var syntax *json.SyntaxError
-	var mistyped *json.UnmarshalTypeError
-	var network net.Error
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) ||
-		errors.As(err, &syntax) || errors.As(err, &mistyped) || errors.As(err, &network) {
+		errors.As(err, new(*json.SyntaxError)) || errors.As(err, new(*json.UnmarshalTypeError)) || errors.As(err, new(net.Error)) {
 		kind = cloud.ErrTransient
 	}
 	return fmt.Errorf("%s: %w: %s", attempt, kind, humanize.Line(err.Error()))

@@ -11,6 +11,7 @@ package rest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Defaults of a [Transport].
@@ -89,13 +91,9 @@ func (t *Transport) retry(req *http.Request, route Route) (*http.Response, error
 		if !errors.Is(failure, cloud.ErrTransient) || ctx.Done() == nil || route.Once && failure.Status != http.StatusTooManyRequests {
 			return nil, failure
 		}
-		timer := time.NewTimer(max(wait, t.backoffAfter(attempt)))
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if timing.Sleep(ctx, max(wait, t.backoffAfter(attempt))) != nil {
 			failure.Ended = ctx.Err()
 			return nil, failure
-		case <-timer.C:
 		}
 	}
 }
@@ -104,10 +102,7 @@ func (t *Transport) retry(req *http.Request, route Route) (*http.Response, error
 func (t *Transport) attempt(req *http.Request, route Route) (*http.Response, *Error, time.Duration) {
 	ctx, cancel := context.WithTimeout(req.Context(), attemptTimeout)
 	defer cancel()
-	base := t.Base
-	if base == nil {
-		base = http.DefaultTransport
-	}
+	base := cmp.Or(t.Base, http.DefaultTransport)
 	resp, err := base.RoundTrip(req.WithContext(ctx))
 	if err != nil {
 		return nil, &Error{Action: route.Action, Kind: kindOfDial(err), Err: withoutURL(err)}, 0
@@ -144,10 +139,7 @@ func (t *Transport) attempt(req *http.Request, route Route) (*http.Response, *Er
 
 // backoffAfter returns the backoff after attempt n, counted from 0.
 func (t *Transport) backoffAfter(n int) time.Duration {
-	d := t.Backoff
-	if d <= 0 {
-		d = DefaultBackoff
-	}
+	d := cmp.Or(t.Backoff, DefaultBackoff)
 	for range min(n, 16) {
 		d = min(2*d, maxBackoff)
 	}

@@ -57,20 +57,11 @@ func requestSecrets(req *http.Request) (secrets []string) {
 			secrets = append(secrets, v)
 		}
 	}
-	if password, ok := passwordOf(req); ok {
-		secrets = append(secrets, password)
+	_, password, ok := req.BasicAuth()
+	if !ok {
+		password, _ = req.URL.User.Password() // empty without a user
 	}
-	return secrets
-}
-
-func passwordOf(req *http.Request) (string, bool) {
-	if _, p, ok := req.BasicAuth(); ok {
-		return p, true
-	}
-	if req.URL.User == nil {
-		return "", false
-	}
-	return req.URL.User.Password()
+	return append(secrets, password)
 }
 
 // Redact replaces secrets of four bytes or more in a text.

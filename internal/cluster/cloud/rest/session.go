@@ -40,8 +40,7 @@ func (s *Session) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // Classify adds what was attempted and a kind, such as [cloud.ErrDenied], to err, even if an SDK reduced it to text.
 func (s *Session) Classify(attempt string, err error) error {
-	var e *Error
-	if err == nil || errors.As(err, &e) {
+	if err == nil || errors.As(err, new(*Error)) {
 		return Classify(attempt, err)
 	}
 	s.mu.Lock()
