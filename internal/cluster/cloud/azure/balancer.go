@@ -12,9 +12,6 @@ import (
 // loadBalancers returns the load balancers in the resource group that have the cluster's tag.
 func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey) ([]cloud.LoadBalancer, error) {
 	all, err := list[loadBalancer](ctx, p, "list load balancers", p.resourceGroupURL("Microsoft.Network/loadBalancers"+networkVersion))
-	if err != nil {
-		return nil, err
-	}
 	var out []cloud.LoadBalancer
 	for _, lb := range all {
 		if lb.Tags[tagCluster] != p.config.Cluster {
@@ -41,7 +38,7 @@ func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey) ([]cloud
 		s.Gap(cloud.GapHealth, b.Name, "Azure reports the health of load balancer targets only in its metrics")
 		out = append(out, b)
 	}
-	return out, nil
+	return out, err
 }
 
 // publicAddrs returns the public addresses of the resource group by ID.

@@ -15,16 +15,13 @@ import (
 // loadBalancers returns the API load balancer, which kOps names after the cluster.
 func (p *Provider) loadBalancers(ctx context.Context) ([]cloud.LoadBalancer, error) {
 	all, err := allPages(ctx, "list load balancers", p.client.LoadBalancers.List)
-	if err != nil {
-		return nil, err
-	}
 	var out []cloud.LoadBalancer
 	for _, lb := range all {
 		if lb.Name == "api-"+hyphenated(p.config.Cluster) {
 			out = append(out, toLoadBalancer(lb))
 		}
 	}
-	return out, nil
+	return out, err
 }
 
 func toLoadBalancer(lb godo.LoadBalancer) cloud.LoadBalancer {

@@ -26,6 +26,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/cloud/rest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // The tags of kOps, up to the colon.
@@ -108,7 +109,7 @@ func New(c Config) (*Provider, error) {
 
 func (p *Provider) listMachines(ctx context.Context, _ func(cluster.Role) bool) ([]survey.Machine, error) {
 	droplets, err := p.droplets(ctx)
-	return toMachines(droplets), err
+	return lists.Map(droplets, toMachine), err
 }
 
 // Observe reads the cluster's droplets, load balancer and firewalls. The result's Gaps lists what could not be read.
@@ -134,7 +135,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	for _, lb := range balancers {
 		s.Gap(cloud.GapHealth, lb.Name, "the DigitalOcean API does not report the health of load balancer targets")
 	}
-	groups := s.Groups(toMachines(droplets), noUserDataReason)
+	groups := s.Groups(lists.Map(droplets, toMachine), noUserDataReason)
 	return s.Finish(cloud.Observation{
 		Groups:        groups,
 		LoadBalancers: balancers,
@@ -171,27 +172,19 @@ func (p *Provider) droplets(ctx context.Context) ([]godo.Droplet, error) {
 	return slices.DeleteFunc(all, func(d godo.Droplet) bool { return !slices.Contains(d.Tags, tag) }), err
 }
 
-func toMachines(droplets []godo.Droplet) []survey.Machine {
-	out := make([]survey.Machine, 0, len(droplets))
-	for _, d := range droplets {
-		m := survey.Machine{
-			Instance: cloud.Instance{ID: strconv.Itoa(d.ID), Name: d.Name, State: d.Status},
-			Group:    tagValue(d.Tags, tagGroup),
-			Role:     roleFromTags(d.Tags),
-			Alive:    d.Status == "new" || d.Status == "active",
-		}
-		if d.Region != nil {
-			m.Zone = d.Region.Slug
-		}
-		if addr, err := d.PrivateIPv4(); err == nil {
-			m.Addr = survey.Addr(addr)
-		}
-		if t, err := time.Parse(time.RFC3339, d.Created); err == nil {
-			m.Launched = t
-		}
-		out = append(out, m)
+func toMachine(d godo.Droplet) survey.Machine {
+	addr, _ := d.PrivateIPv4()                         // empty without one
+	launched, _ := time.Parse(time.RFC3339, d.Created) // zero without one
+	m := survey.Machine{
+		Instance: cloud.Instance{ID: strconv.Itoa(d.ID), Name: d.Name, State: d.Status, Addr: survey.Addr(addr), Launched: launched},
+		Group:    tagValue(d.Tags, tagGroup),
+		Role:     roleFromTags(d.Tags),
+		Alive:    d.Status == "new" || d.Status == "active",
 	}
-	return out
+	if d.Region != nil {
+		m.Zone = d.Region.Slug
+	}
+	return m
 }
 
 // roleFromTags returns a droplet's role. Before kOps 1.36 only the control plane has a role tag, and kOps treats all

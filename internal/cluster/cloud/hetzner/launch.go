@@ -31,8 +31,8 @@ func (p *Provider) CheckLaunch(ctx context.Context, l cloud.Launch) (c cloud.Lau
 		architecture = serverType.Architecture
 	}
 	image, _, err := p.client.Image.GetForArchitecture(ctx, l.Image, architecture)
-	return c, errors.Join(
-		c.Add(cloud.LaunchImage, imageProblem(image, l.Image), rest.Classify("read image "+l.Image, ignoreNotFound(err))))
+	err = c.Add(cloud.LaunchImage, imageProblem(image, l.Image), rest.Classify("read image "+l.Image, ignoreNotFound(err)))
+	return c, err
 }
 
 func ignoreNotFound(err error) error {

@@ -27,10 +27,7 @@ func Prefix(text string) (netip.Prefix, bool) {
 		return p.Masked(), true
 	}
 	a := Addr(text)
-	if !a.IsValid() {
-		return netip.Prefix{}, false
-	}
-	return netip.PrefixFrom(a, a.BitLen()), true
+	return netip.PrefixFrom(a, a.BitLen()), a.IsValid()
 }
 
 // addRulesForContainedParties adds, for each firewall rule from CIDRs, a rule from the workers or the control plane if

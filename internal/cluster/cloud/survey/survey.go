@@ -164,10 +164,7 @@ func Addrs(as []netip.Addr) []netip.Addr {
 
 // Addr parses an address; it returns the zero Addr for an invalid one.
 func Addr(text string) netip.Addr {
-	a, err := netip.ParseAddr(text)
-	if err != nil {
-		return netip.Addr{}
-	}
+	a, _ := netip.ParseAddr(text)
 	return a.Unmap()
 }
 
