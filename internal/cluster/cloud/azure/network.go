@@ -52,8 +52,7 @@ func evaluateNetwork(nsgs []networkSecurityGroup, sets []scaleSet, balancers []c
 	for _, s := range sets {
 		if name := survey.Party(s.role); name != "" {
 			m := members[name]
-			m.addScaleSet(s)
-			members[name] = m
+			members[name] = party{groups: append(m.groups, s.asgs), addrs: append(m.addrs, s.addrs...)}
 		}
 	}
 	for _, g := range nsgs {
@@ -112,16 +111,6 @@ func (p *Provider) natAddrs(ctx context.Context) (addrs []netip.Addr) {
 type party struct {
 	groups [][]string // of each scale set
 	addrs  []netip.Addr
-}
-
-// addScaleSet records the security groups and addresses by which rules can select a scale set's machines.
-func (p *party) addScaleSet(s scaleSet) {
-	p.groups = append(p.groups, s.asgs)
-	for _, a := range s.addrs {
-		if addr := survey.Addr(a); addr.IsValid() {
-			p.addrs = append(p.addrs, addr)
-		}
-	}
 }
 
 // match reports whether a security rule's source or destination covers the machines p; Unknown if only some of them.

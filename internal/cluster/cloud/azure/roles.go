@@ -22,7 +22,7 @@ var builtIn = map[string]string{
 
 // roles returns the role assignments of each scale set's identity in the subscription.
 func (p *Provider) roles(ctx context.Context, s *survey.Survey, sets []scaleSet) []cloud.Role {
-	found := make([]*cloud.Role, len(sets))
+	found := make([][]cloud.Role, len(sets)) // at most one for each
 	// errors are gaps, so none is returned
 	_ = survey.Each(ctx, sets, func(ctx context.Context, i int, set scaleSet) error {
 		if set.principal == "" {
@@ -33,7 +33,7 @@ func (p *Provider) roles(ctx context.Context, s *survey.Survey, sets []scaleSet)
 			s.Gap(cloud.GapPermissions, set.group, err.Error())
 			return nil
 		}
-		r := &cloud.Role{Name: set.name, Roles: []cluster.Role{set.role}, Kind: cloud.KindBinding}
+		r := cloud.Role{Name: set.name, Roles: []cluster.Role{set.role}, Kind: cloud.KindBinding}
 		for _, a := range list {
 			id := a.Properties.RoleDefinitionID
 			id = strings.ToLower(id[strings.LastIndexByte(id, '/')+1:])
@@ -41,16 +41,10 @@ func (p *Provider) roles(ctx context.Context, s *survey.Survey, sets []scaleSet)
 			r.Bindings = append(r.Bindings, name+" on "+a.Properties.Scope)
 		}
 		slices.Sort(r.Bindings)
-		found[i] = r
+		found[i] = []cloud.Role{r}
 		return nil
 	})
-	var out []cloud.Role
-	for _, r := range found {
-		if r != nil {
-			out = append(out, *r)
-		}
-	}
-	return out
+	return slices.Concat(found...)
 }
 
 // assignments lists the role assignments of a principal in the subscription.

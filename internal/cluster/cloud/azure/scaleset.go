@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -23,9 +24,9 @@ type scaleSet struct {
 	role      cluster.Role
 	capacity  int
 	zones     []string
-	principal string   // of its identity; empty if it has none
-	asgs      []string // IDs of the application security groups of its machines, lower case
-	addrs     []string // of its machines, set by group
+	principal string       // of its identity; empty if it has none
+	asgs      []string     // IDs of the application security groups of its machines, lower case
+	addrs     []netip.Addr // of its machines, set by group
 }
 
 // scaleSets lists the cluster's scale sets. A tag without a value does not match.
@@ -168,7 +169,9 @@ func (p *Provider) observeGroup(ctx context.Context, s *survey.Survey, set *scal
 		if m.Generation == cloud.GenerationOld {
 			m.Boot = p.bootOf(ctx, set.name, m.ID)
 		}
-		set.addrs = append(set.addrs, m.Addr.String())
+		if m.Addr.IsValid() {
+			set.addrs = append(set.addrs, m.Addr)
+		}
 		g.Instances = append(g.Instances, m.Instance)
 	}
 	survey.SortInstances(g.Instances)
