@@ -16,11 +16,11 @@ import (
 
 type securityGroup = groups.SecGroup
 
-func (p *Provider) securityGroups(ctx context.Context, in *session) ([]securityGroup, error) {
+func (s *session) securityGroups(ctx context.Context) ([]securityGroup, error) {
 	const attempt = "list security groups"
-	client, err := openstack.NewNetworkV2(in.provider, in.region)
+	client, err := openstack.NewNetworkV2(s.provider, s.region)
 	if err != nil {
-		return nil, in.explainEndpoint(attempt, err)
+		return nil, s.explainEndpoint(attempt, err)
 	}
 	return listAll(ctx, attempt, groups.List(client, groups.ListOpts{}), groups.ExtractGroups)
 }
@@ -49,8 +49,10 @@ func (p *Provider) evaluateNetwork(list []servers.Server, all []securityGroup, i
 		seen[g.Name] = true
 		parties[g.ID] = byName[g.Name]
 	}
+	hasGroup := map[string]bool{} // by party
 	for _, g := range all {
 		for _, to := range parties[g.ID] {
+			hasGroup[to] = true
 			for _, r := range g.Rules {
 				if r.Direction != "ingress" {
 					continue
@@ -61,22 +63,10 @@ func (p *Provider) evaluateNetwork(list []servers.Server, all []securityGroup, i
 			}
 		}
 	}
-	for _, party := range []string{cloud.PartyControlPlane, cloud.PartyWorkers} {
-		if !partyHasSecurityGroup(parties, party) {
-			n.Partial = true // its groups are not in the list, such as another project's
-		}
+	if !hasGroup[cloud.PartyControlPlane] || !hasGroup[cloud.PartyWorkers] {
+		n.Partial = true // its groups are not in the list, such as another project's
 	}
 	return n
-}
-
-// partyHasSecurityGroup reports whether parties, keyed by security group ID, lists party, such as the workers.
-func partyHasSecurityGroup(parties map[string][]string, party string) bool {
-	for _, ps := range parties {
-		if slices.Contains(ps, party) {
-			return true
-		}
-	}
-	return false
 }
 
 // groupRules converts a rule of the named security group into rules for traffic to to; ok is false if it cannot.

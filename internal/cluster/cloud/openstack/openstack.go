@@ -173,10 +173,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 			balancers, err = p.loadBalancers(ctx, s, in)
 			return err
 		}},
-		survey.Part{What: cloud.GapNetwork, Observe: func(ctx context.Context) (err error) {
-			secGroups, err = p.securityGroups(ctx, in)
-			return err
-		}},
+		survey.Into(&secGroups, cloud.GapNetwork, in.securityGroups),
 	)
 	if err != nil {
 		return nil, err
