@@ -94,7 +94,6 @@ type health struct {
 	HealthStatus []struct {
 		Instance    string
 		HealthState string
-		Port        int
 	}
 }
 

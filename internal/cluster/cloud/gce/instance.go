@@ -70,15 +70,6 @@ func isTruncationOf(text, got string, limit int) bool {
 	return len(text) > limit && len(got) == limit && limit > 7 && got[limit-7] == '-' && strings.HasPrefix(text, got[:limit-7])
 }
 
-type serviceAccount struct {
-	Email string
-}
-
-type networkInterface struct {
-	Network   string
-	NetworkIP string
-}
-
 type instance struct {
 	ID                string
 	Name              string
@@ -88,7 +79,7 @@ type instance struct {
 	CreationTimestamp time.Time
 	Metadata          metadata
 	Tags              tags
-	NetworkInterfaces []networkInterface
+	NetworkInterfaces []struct{ Network, NetworkIP string }
 }
 
 func (i instance) role(clusterName string) cluster.Role { return i.Tags.role(clusterName) }
@@ -118,7 +109,6 @@ type manager struct {
 	Name             string
 	SelfLink         string
 	Zone             string
-	Region           string
 	InstanceTemplate string
 	TargetSize       int
 }
@@ -133,7 +123,7 @@ type template struct {
 	Properties        struct {
 		Metadata        metadata
 		Tags            tags
-		ServiceAccounts []serviceAccount
+		ServiceAccounts []struct{ Email string }
 	}
 }
 
