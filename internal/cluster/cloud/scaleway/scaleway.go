@@ -319,14 +319,13 @@ func (p *Provider) addrs(ctx context.Context, servers []*instance.Server) (map[s
 	}
 	var mu sync.Mutex
 	addrs := map[string]netip.Addr{} // under mu
-	v4 := false
 	err := survey.Each(ctx, zones, func(ctx context.Context, _ int, zone scw.Zone) error {
 		region, err := zone.Region()
 		if err != nil {
 			return fmt.Errorf("zone %q: %w: %w", zone, cloud.ErrUsage, err)
 		}
 		r, err := p.addresses.ListIPs(&ipam.ListIPsRequest{
-			Region: region, ProjectID: p.projectFilter(), Zonal: new(string(zone)), IsIPv6: &v4, ResourceType: ipam.ResourceTypeInstanceServer,
+			Region: region, ProjectID: p.projectFilter(), Zonal: new(string(zone)), IsIPv6: new(false), ResourceType: ipam.ResourceTypeInstanceServer,
 		}, scw.WithContext(ctx), scw.WithAllPages())
 		if err != nil {
 			return rest.Classify(fmt.Sprintf("list addresses in %s", zone), err)

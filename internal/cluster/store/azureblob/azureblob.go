@@ -86,8 +86,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	one := int32(1)
-	if _, err := s.client.NewListBlobsFlatPager(&container.ListBlobsFlatOptions{Prefix: &s.prefix, MaxResults: &one}).NextPage(ctx); err != nil {
+	if _, err := s.client.NewListBlobsFlatPager(&container.ListBlobsFlatOptions{Prefix: &s.prefix, MaxResults: new(int32(1))}).NextPage(ctx); err != nil {
 		return nil, s.classifyError(ctx, "list", "", err)
 	}
 	return s, nil
@@ -178,8 +177,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 
 // isMissing tells a missing object from a missing container.
 func isMissing(err error) bool {
-	var storeErr *store.Error
-	return errors.Is(err, store.ErrNotFound) && !errors.As(err, &storeErr)
+	return errors.Is(err, store.ErrNotFound) && !errors.As(err, new(*store.Error))
 }
 
 // findOwnWrite reports whether the current object is the result of this very write: the response to an earlier attempt was
@@ -294,13 +292,12 @@ func (s *Store) classifyError(ctx context.Context, verb, key string, err error) 
 	if key != "" {
 		where = store.Where(s, key)
 	}
-	var unauthenticated *azidentity.AuthenticationFailedError
 	var lookup *net.DNSError
 	var response *azcore.ResponseError
 	switch {
 	case ctx.Err() != nil && errors.Is(err, ctx.Err()): // an attempt's own timeout is transient
 		return fmt.Errorf("%s %s: %w", verb, where, err)
-	case errors.As(err, &unauthenticated), strings.Contains(err.Error(), "DefaultAzureCredential:"):
+	case errors.As(err, new(*azidentity.AuthenticationFailedError)), strings.Contains(err.Error(), "DefaultAzureCredential:"):
 		return s.errNoCredentials()
 	case errors.As(err, &lookup) && lookup.IsNotFound:
 		return &store.Error{Where: s.url, What: fmt.Sprintf("there is no storage account %q", s.account), Next: "write the state store as azureblob://account/container", Err: store.ErrNoStore}

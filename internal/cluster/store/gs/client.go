@@ -72,8 +72,7 @@ func isRetryable(err error) bool {
 	if a, ok := errors.AsType[*statusError](err); ok {
 		return a.isTransient()
 	}
-	var token *oauth2.RetrieveError
-	return !errors.As(err, &token)
+	return !errors.As(err, new(*oauth2.RetrieveError))
 }
 
 func (c *client) sendOnce(ctx context.Context, r request) (responseBody []byte, header http.Header, err error) {
