@@ -251,7 +251,7 @@ func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision modeDecis
 		switch owner, stale := ownerOf(serverIPAddresses(b), f); {
 		case len(stale) == 0:
 			r.leads += " (" + owner + ")"
-		case f.Seen == nil, slices.ContainsFunc([]string{cloud.GapAddresses, cloud.GapLoadBalancers, cloud.GapInstances, cloud.GapGroups}, unread):
+		case slices.ContainsFunc([]string{cloud.GapAddresses, cloud.GapLoadBalancers, cloud.GapInstances, cloud.GapGroups}, unread):
 			r.leads += " (owner unknown)"
 		case owner != "":
 			r.leads += " (" + owner + "; stale: " + strings.Join(stale, " ") + ")"
@@ -304,9 +304,6 @@ func serverIPAddresses(b *cloud.BootConfig) []string {
 // ownerOf returns the kinds of owner of the addresses (load balancer, control-plane nodes or both), and the addresses
 // without an observed owner.
 func ownerOf(addresses []string, f Facts) (owner string, stale []string) {
-	if f.Seen == nil {
-		return "", addresses
-	}
 	var balancers, nodes []netip.Addr
 	for _, lb := range f.Seen.LoadBalancers {
 		balancers = append(balancers, lb.Addresses...)
