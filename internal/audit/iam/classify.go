@@ -72,11 +72,7 @@ func (j classifier) classifyAction(action string) Grant {
 
 // statementsOf returns the allowing statements of one policy, each with the denials of all.
 func statementsOf(policies []policy.Policy, which int) (all [][]policy.Policy) {
-	var denials []policy.Policy
-	for _, p := range policies {
-		p.Statements = slices.DeleteFunc(slices.Clone(p.Statements), func(s policy.Statement) bool { return s.Effect == policy.Allow })
-		denials = append(denials, p)
-	}
+	denials := withoutStatements(policies, func(s policy.Statement) bool { return s.Effect == policy.Allow })
 	for _, s := range policies[which].Statements {
 		if s.Effect == policy.Allow {
 			all = append(all, append([]policy.Policy{{Version: policies[which].Version, Statements: []policy.Statement{s}}}, denials...))

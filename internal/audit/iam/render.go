@@ -90,7 +90,7 @@ func Terraform(name string, needs []Need) []byte {
 		writeHCLListAttribute(&b, "resources", g[0].Resources)
 		for _, c := range g[0].Conditions {
 			fmt.Fprintf(&b, "\n    condition {\n      test     = %s\n      variable = %s\n      values   = [%s]\n    }\n",
-				quoteHCLString(c.Operator), quoteHCLString(c.Key), joinQuotedHCLStrings(c.Values))
+				quoteHCLString(c.Operator), quoteHCLString(c.Key), lists.Join(c.Values, quoteHCLString))
 		}
 		b.WriteString("  }\n")
 	}
@@ -101,7 +101,7 @@ func Terraform(name string, needs []Need) []byte {
 
 func writeHCLListAttribute(b *bytes.Buffer, name string, values []string) {
 	if len(values) == 1 {
-		fmt.Fprintf(b, "    %s = [%s]\n", name, joinQuotedHCLStrings(values))
+		fmt.Fprintf(b, "    %s = [%s]\n", name, lists.Join(values, quoteHCLString))
 		return
 	}
 	fmt.Fprintf(b, "    %s = [\n", name)
@@ -109,10 +109,6 @@ func writeHCLListAttribute(b *bytes.Buffer, name string, values []string) {
 		fmt.Fprintf(b, "      %s,\n", quoteHCLString(v))
 	}
 	b.WriteString("    ]\n")
-}
-
-func joinQuotedHCLStrings(values []string) string {
-	return lists.Join(values, quoteHCLString)
 }
 
 func quoteHCLString(s string) string {

@@ -206,12 +206,9 @@ func (r *specReader) finish() Spec {
 		if !own.or(r.warm).isPresent() || size == "0" || !hook {
 			continue
 		}
-		switch cluster.Role(g.at("role").text()) {
-		case cluster.RoleNode:
-			r.enableFeatureIf(WarmPools, true)
-		case cluster.RoleAPIServer:
-			r.enableFeatureIf(WarmServers, true)
-		}
+		role := cluster.Role(g.at("role").text())
+		r.enableFeatureIf(WarmPools, role == cluster.RoleNode)
+		r.enableFeatureIf(WarmServers, role == cluster.RoleAPIServer)
 	}
 	return r.spec
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Config configures probes. The zero value uses the machine's network.
@@ -123,7 +124,7 @@ func (p *prober) readCertificate(ctx context.Context, s server) {
 		p.recordFailedProbe("serving certificate", s.addr, err.Error())
 		return
 	}
-	names := dnsNamesAndIPsOf(leaf)
+	names := slices.Concat(leaf.DNSNames, lists.Map(leaf.IPAddresses, net.IP.String))
 	ours := slices.ContainsFunc(names, func(n string) bool { return isSubdomain(p.in.Spec.Name, n) })
 	if !ours && !isPublic(s.addr) {
 		p.recordFailedProbe("serving certificate", s.addr, fmt.Sprintf("the server that this machine reaches has a certificate for %s, and for none of the cluster's names", summarizeNames(names)))
@@ -158,14 +159,6 @@ func (p *prober) handshake(ctx context.Context, s server) (*x509.Certificate, er
 		return nil, err
 	}
 	return leaf, nil
-}
-
-func dnsNamesAndIPsOf(leaf *x509.Certificate) []string {
-	names := slices.Clone(leaf.DNSNames)
-	for _, ip := range leaf.IPAddresses {
-		names = append(names, ip.String())
-	}
-	return names
 }
 
 // isPublic reports whether HOST is an address that is not private.
