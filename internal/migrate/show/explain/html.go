@@ -63,11 +63,7 @@ func writeListSectionUnlessEmpty(p *page.Page, heading, cssClass string, items [
 	if len(items) == 0 {
 		return
 	}
-	p.Put("<h2>%s</h2>\n<ul class=\"%s\">\n", heading, cssClass)
-	for _, item := range items {
-		p.Put("<li>%s</li>\n", item)
-	}
-	p.Put("</ul>\n")
+	p.Put("<h2>%s</h2>\n<ul class=\"%s\">\n%s</ul>\n", heading, cssClass, page.Items(items))
 }
 
 // writeSteps writes the steps, each expandable to its details.
@@ -103,11 +99,7 @@ func writeSteps(p *page.Page, f plan.File) {
 // each step changes.
 func (g graph) writeStates(p *page.Page) {
 	if len(g.trace) > 0 {
-		p.Put("<h2>How an unsafe order fails</h2>\n<ol class=\"lost\">\n")
-		for _, line := range g.trace {
-			p.Put("<li>%s</li>\n", line)
-		}
-		p.Put("</ol>\n")
+		p.Put("<h2>How an unsafe order fails</h2>\n<ol class=\"lost\">\n%s</ol>\n", page.Items(g.trace))
 	}
 	p.Put("<h2>States</h2>\n<p class=\"soft\">Each box shows the cluster after a step if nothing else happens. The changes of that step are marked with + and &#8722;.</p>\n<ol class=\"states\">\n")
 	var before []string

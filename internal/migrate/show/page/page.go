@@ -105,11 +105,16 @@ func (p *Page) Lines(head, class string, lines []string) {
 	if head != "" {
 		p.Put("<h3>%s</h3>\n", head)
 	}
-	p.Put("<ul class=\"lines %s\">\n", class)
-	for _, l := range lines {
-		p.Put("<li>%s</li>\n", l)
+	p.Put("<ul class=\"lines %s\">\n%s</ul>\n", class, Items(lines))
+}
+
+// Items returns the items of a list.
+func Items(items []string) Markup {
+	var p Page
+	for _, item := range items {
+		p.Put("<li>%s</li>\n", item)
 	}
-	p.Put("</ul>\n")
+	return Markup(p.String())
 }
 
 // Tag returns a word in the colour of a class: pass, done, fail, stopped, unknown or wait; grey for any other.

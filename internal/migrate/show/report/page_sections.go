@@ -30,11 +30,7 @@ func (m Migration) renderWorkloads(p *page.Page) {
 		return
 	}
 
-	p.Put("<h2>Workloads</h2>\n<ul>\n")
-	for _, line := range lines {
-		p.Put("<li>%s</li>\n", line)
-	}
-	p.Put("</ul>\n")
+	p.Put("<h2>Workloads</h2>\n<ul>\n%s</ul>\n", page.Items(lines))
 }
 
 func (m Migration) renderPermissions(p *page.Page) {
@@ -79,11 +75,7 @@ func (m Migration) renderTemporaryChanges(p *page.Page) {
 func (m Migration) renderRollbacks(p *page.Page) {
 	p.Put("<h2>Rollback</h2>\n")
 	if r := m.RollbackNow; r != nil {
-		p.Put("<p>A rollback now %s.</p>\n<ol>\n", r.Summary())
-		for _, title := range r.Titles {
-			p.Put("<li>%s</li>\n", title)
-		}
-		p.Put("</ol>\n")
+		p.Put("<p>A rollback now %s.</p>\n<ol>\n%s</ol>\n", r.Summary(), page.Items(r.Titles))
 	}
 
 	if len(m.Rollback) == 0 {
