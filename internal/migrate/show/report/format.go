@@ -221,22 +221,17 @@ func (m Migration) countChecks() (passed, all int) {
 	return passed, all
 }
 
-func (m Migration) countPlannedSteps() (n int) {
+func (m Migration) countPlannedSteps() (done, all int) {
 	for _, s := range m.Steps {
-		if s.Direction == journal.Forward {
-			n++
+		if s.Direction != journal.Forward {
+			continue
+		}
+		all++
+		if s.Status == StepDone {
+			done++
 		}
 	}
-	return n
-}
-
-func (m Migration) countDoneSteps() (n int) {
-	for _, s := range m.Steps {
-		if s.Direction == journal.Forward && s.Status == StepDone {
-			n++
-		}
-	}
-	return n
+	return done, all
 }
 
 func (m Migration) describeReplacementsPerWorker() string {

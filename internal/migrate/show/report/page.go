@@ -44,12 +44,13 @@ func (m Migration) renderHeader(p *page.Page, asOf string) {
 	p.Put("<header>\n<p class=\"soft\">Migration report</p>\n<h1>%s</h1>\n<p>%s, via %s. %s.%s</p>\n<p class=\"verdict\">%s %s</p>\n<dl class=\"figures\">\n",
 		m.Cluster, m.FormatTransition("→"), m.Via, m.dateRange(), asOf, page.Tag(m.statusColor(), m.statusText()), strings.Join(m.verdictLines(), " "))
 	sent, failed, longest := m.probeTotals()
+	done, planned := m.countPlannedSteps()
 	passed, gates := m.countChecks()
 	until := ""
 	if last := m.lastProbe(); !last.IsZero() && !m.State.Final() {
 		until = ", until " + m.Ago(last)
 	}
-	p.Figure("", fmt.Sprintf("%d of %d", m.countDoneSteps(), m.countPlannedSteps()), "steps done")
+	p.Figure("", fmt.Sprintf("%d of %d", done, planned), "steps done")
 	p.Figure(cssClassIfBad(passed < gates), fmt.Sprintf("%s of %s", humanize.Thousands(passed), humanize.Thousands(gates)), "checks passed")
 	_, nodes, _ := strings.Cut(humanize.Count(m.Replacements.Total, "node"), " ")
 	p.Figure("", humanize.Thousands(m.Replacements.Total), nodes+" replaced, "+m.describeReplacementsPerWorker())
