@@ -3,6 +3,7 @@ package mem
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,7 +36,7 @@ func (s *Store) URL() string { return "memory://" + s.Name }
 
 // Get returns a copy of the object at key, with its version. A missing one is [store.ErrNotFound].
 func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
-	if err := checkKeyAndContext(ctx, key); err != nil {
+	if err := cmp.Or(store.CheckKey(key), ctx.Err()); err != nil {
 		return store.Object{}, err
 	}
 	s.mu.Lock()
@@ -49,7 +50,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 
 // Put stores the object if its version is old and returns the new version; otherwise it returns [store.ErrConflict].
 func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Version) (store.Version, error) {
-	if err := checkKeyAndContext(ctx, key); err != nil {
+	if err := cmp.Or(store.CheckKey(key), ctx.Err()); err != nil {
 		return "", err
 	}
 	s.mu.Lock()
@@ -68,7 +69,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 
 // Delete removes the object if its version is old. A missing one is [store.ErrNotFound].
 func (s *Store) Delete(ctx context.Context, key string, old store.Version) error {
-	if err := checkKeyAndContext(ctx, key); err != nil {
+	if err := cmp.Or(store.CheckKey(key), ctx.Err()); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -99,10 +100,7 @@ func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 
 // listBelow returns name of each key below prefix, sorted, without duplicates.
 func (s *Store) listBelow(ctx context.Context, prefix string, name func(rest, key string) string) ([]string, error) {
-	if err := store.CheckPrefix(prefix); err != nil {
-		return nil, err
-	}
-	if err := ctx.Err(); err != nil {
+	if err := cmp.Or(store.CheckPrefix(prefix), ctx.Err()); err != nil {
 		return nil, err
 	}
 	if prefix != "" {
@@ -118,11 +116,4 @@ func (s *Store) listBelow(ctx context.Context, prefix string, name func(rest, ke
 	}
 	slices.Sort(names)
 	return slices.Compact(names), nil
-}
-
-func checkKeyAndContext(ctx context.Context, key string) error {
-	if err := store.CheckKey(key); err != nil {
-		return err
-	}
-	return ctx.Err()
 }
