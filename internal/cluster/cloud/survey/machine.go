@@ -66,7 +66,7 @@ func Seeds(name string, machines []Machine) ([]netip.Addr, error) {
 	}
 	addrs = Addrs(addrs)
 	if len(addrs) == 0 {
-		return nil, fmt.Errorf("seeds of %s: %w: %w", name, cloud.ErrNotFound, errNoSeed)
+		return nil, fmt.Errorf("seeds of %s: %w: no running or pending control-plane instance has an IP address", name, cloud.ErrNotFound)
 	}
 	return addrs, nil
 }

@@ -8,7 +8,6 @@ package survey
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/netip"
 	"slices"
 	"strings"
@@ -167,6 +166,3 @@ func Addr(text string) netip.Addr {
 	a, _ := netip.ParseAddr(text)
 	return a.Unmap()
 }
-
-// errNoSeed is what [Seeds] reports.
-var errNoSeed = errors.New("no running or pending control-plane instance has an IP address")
