@@ -38,26 +38,39 @@ func readPolicy(ctx context.Context, s console.Streams, file string) ([]policy.P
 	return []policy.Policy{p}, nil
 }
 
-func readTwoPolicies(ctx context.Context, s console.Streams, files []string) (first, second []policy.Policy, err error) {
-	if first, err = readPolicy(ctx, s, files[0]); err != nil {
-		return nil, nil, err
-	}
-	second, err = readPolicy(ctx, s, files[1])
-	return first, second, err
-}
+// A policyReport prints how the policies in two files compare, and returns the error that sets the exit code.
+type policyReport func(s console.Streams, first, second []policy.Policy, files []string, output string) error
 
-func requireTwoFileArgs(first, second string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
+// withTwoPolicies completes a command that reads two policy files. names is what its usage line calls them.
+func withTwoPolicies(s console.Streams, names string, report policyReport, cmd *cobra.Command) *cobra.Command {
+	output := cmd.Flags().StringP("output", "o", "", "json")
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 2 {
-			return console.CommandLinef(cmd, "%s takes two files, %s and %s", cmd.CommandPath(), first, second)
+			return console.CommandLinef(cmd, "%s takes two files, %s", cmd.CommandPath(), names)
 		}
 		return nil
 	}
+
+	cmd.RunE = func(cmd *cobra.Command, files []string) error {
+		if err := console.CheckOutput(*output, "json"); err != nil {
+			return err
+		}
+
+		first, err := readPolicy(cmd.Context(), s, files[0])
+		if err != nil {
+			return err
+		}
+		second, err := readPolicy(cmd.Context(), s, files[1])
+		if err != nil {
+			return err
+		}
+		return report(s, first, second, files, *output)
+	}
+	return cmd
 }
 
 func newIAMProve(s console.Streams) *cobra.Command {
-	var output string
-	cmd := &cobra.Command{
+	return withTwoPolicies(s, "NEW and OLD", reportProof, &cobra.Command{
 		Use:   "prove NEW.json OLD.json",
 		Short: "Verify that a new policy allows no more than an old one",
 		Long: `Verify that OLD allows every request that NEW allows. The answer is one of:
@@ -69,20 +82,7 @@ func newIAMProve(s console.Streams) *cobra.Command {
 The answer is never "subset" if NEW allows more. Deny statements are evaluated in both
 policies, and several statements of OLD can together cover one statement of NEW.`,
 		Example: "  muster iam prove new.json old.json",
-		Args:    requireTwoFileArgs("NEW", "OLD"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := console.CheckOutput(output, "json"); err != nil {
-				return err
-			}
-			newer, older, err := readTwoPolicies(cmd.Context(), s, args)
-			if err != nil {
-				return err
-			}
-			return reportProof(s, args[0], args[1], policy.Prove(newer, older), output)
-		},
-	}
-	cmd.Flags().StringVarP(&output, "output", "o", "", "json")
-	return cmd
+	})
 }
 
 // verdictFormats are the format strings for the verdicts of a proof; they take the names of two policies.
@@ -92,14 +92,15 @@ var verdictFormats = map[policy.Verdict]string{
 	policy.CannotDecide: "cannot decide whether %s allows nothing that %s does not",
 }
 
-// reportProof prints whether the policy in file newer is a subset of older, and returns an error unless it is.
-func reportProof(s console.Streams, newer, older string, proof policy.Proof, output string) error {
+// reportProof prints whether the policy in the first file is a subset of the second, and returns an error unless it is.
+func reportProof(s console.Streams, newer, older []policy.Policy, files []string, output string) error {
+	proof := policy.Prove(newer, older)
 	if output == "json" {
 		if err := console.WriteJSON(s.Out, proof); err != nil {
 			return err
 		}
 	} else {
-		fmt.Fprintf(s.Out, verdictFormats[proof.Verdict]+"\n", newer, older)
+		fmt.Fprintf(s.Out, verdictFormats[proof.Verdict]+"\n", files[0], files[1])
 		if r := proof.Counter; r != nil {
 			printRequest(s, *r)
 		}
@@ -124,8 +125,7 @@ func printRequest(s console.Streams, r policy.Request) {
 }
 
 func newIAMDiff(s console.Streams) *cobra.Command {
-	var output string
-	cmd := &cobra.Command{
+	return withTwoPolicies(s, "A and B", reportDiff, &cobra.Command{
 		Use:   "diff A.json B.json",
 		Short: "Show what B allows that A does not, and the reverse",
 		Long: `Compare two policies by what they allow, not by how they are written. The output lists
@@ -135,24 +135,12 @@ Exit codes:
   0  the policies allow the same
   1  Muster cannot decide
   3  the policies differ`,
-		Args: requireTwoFileArgs("A", "B"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := console.CheckOutput(output, "json"); err != nil {
-				return err
-			}
-			first, second, err := readTwoPolicies(cmd.Context(), s, args)
-			if err != nil {
-				return err
-			}
-			return reportDiff(s, iam.Diff(first, second), args, output)
-		},
-	}
-	cmd.Flags().StringVarP(&output, "output", "o", "", "json")
-	return cmd
+	})
 }
 
 // reportDiff prints how the policies in two files differ, and returns an error unless they allow the same.
-func reportDiff(s console.Streams, d iam.Difference, files []string, output string) error {
+func reportDiff(s console.Streams, first, second []policy.Policy, files []string, output string) error {
+	d := iam.Diff(first, second)
 	if output == "json" {
 		if err := console.WriteJSON(s.Out, d); err != nil {
 			return err
