@@ -26,13 +26,14 @@ import (
 
 // planOptions are the flags of both forms of muster plan.
 type planOptions struct {
-	to        string
-	planFlags cmdflags.Plan
-	output    string
-	next      nextCommands
-	upgrade   audit.Upgrade
-	current   specchange.Current
-	manifest  []byte // of -f; nil for muster plan cluster
+	to           string
+	planFlags    cmdflags.Plan
+	output       string
+	format, file string // of output; plannerOptions sets them
+	next         nextCommands
+	upgrade      audit.Upgrade
+	current      specchange.Current
+	manifest     []byte // of -f; nil for muster plan cluster
 
 	explain     string
 	whyNot      string
@@ -94,7 +95,11 @@ With -f it reads only a manifest, and assumes that the cluster matches it.
 			in := audit.Input{Spec: m.Spec, Manifest: fields, Version: string(release)}
 			in.Reader = verdict.ReaderOfManifest(cmd.Context(), in)
 			o.upgrade = observe.CheckUpgrade(in, &problem)
-			return o.findAndPrint(cmd.Context(), s, problem, facts)
+			found, err := plan.Find(cmd.Context(), problem)
+			if err != nil {
+				return err
+			}
+			return o.print(cmd.Context(), s, found, facts)
 		},
 	}
 	cmd.AddCommand(newPlanCluster(s))
@@ -148,7 +153,7 @@ func (o *planOptions) plannerOptions() (plan.Options, error) {
 	if err := o.specChanges.ChooseFormat("--spec-changes"); err != nil {
 		return a, err
 	}
-	_, _, err = o.parseOutput()
+	o.format, o.file, err = o.parseOutput()
 	return a, err
 }
 
@@ -177,22 +182,15 @@ func (o *planOptions) parseOutput() (format, file string, err error) {
 
 // checkOutputFile refuses a file of -o that the command reads, or that is YAML or JSON and not a plan.
 func (o *planOptions) checkOutputFile(ctx context.Context, s console.Streams, inputs ...string) error {
-	format, file, err := o.parseOutput()
-	if err != nil || file == "" {
-		return err
+	if o.file == "" {
+		return nil
 	}
-	if err = console.CheckNotInput(file, append(inputs, o.diff)...); err == nil && (format == "yaml" || format == "json") {
-		_, err = s.CheckOverwrite(ctx, file, plan.Format)
+
+	err := console.CheckNotInput(o.file, append(inputs, o.diff)...)
+	if err == nil && (o.format == "yaml" || o.format == "json") {
+		_, err = s.CheckOverwrite(ctx, o.file, plan.Format)
 	}
 	return err
-}
-
-func (o *planOptions) findAndPrint(ctx context.Context, s console.Streams, p plan.Problem, facts []plan.Fact) error {
-	found, err := plan.Find(ctx, p)
-	if err != nil {
-		return err
-	}
-	return o.print(ctx, s, found, facts)
 }
 
 // print prints a plan, or the result of --explain, --why-not, --diff or --spec-changes.
@@ -243,10 +241,7 @@ func (o *planOptions) print(ctx context.Context, s console.Streams, found plan.P
 // write renders the plan to standard output; or to a file, and as text to standard
 // output. A refusal makes no plan file.
 func (o *planOptions) write(s console.Streams, f plan.File, trace []string) error {
-	format, path, err := o.parseOutput()
-	if err != nil {
-		return err
-	}
+	format, path := o.format, o.file
 	data, err := o.render(s, f, format, trace)
 	if err != nil {
 		return err
@@ -314,13 +309,10 @@ func (o *planOptions) printWhyNot(ctx context.Context, s console.Streams, f plan
 	if err != nil {
 		return console.Usagef("--why-not: %w", err)
 	}
-	format, _, err := o.parseOutput()
 	switch {
-	case err != nil:
-		return err
-	case format == "json":
+	case o.format == "json":
 		err = console.WriteJSON(s.Out, idea)
-	case format == "text" || format == "yaml" || idea.Safe():
+	case o.format == "text" || o.format == "yaml" || idea.Safe():
 		_, err = fmt.Fprint(s.Out, explain.Proposal(idea))
 	default:
 		err = o.write(s, f, idea.Violations[0].Trace)
