@@ -55,11 +55,8 @@ func instanceCountRows(groups []describe.Group) (rows [][]string) {
 	return rows
 }
 
-func apiDiscoveryRows(groups []describe.Group) (rows [][]string) {
-	for _, g := range groups {
-		rows = append(rows, []string{g.Name, string(g.BootPath), g.Leads})
-	}
-	return rows
+func apiDiscoveryRows(groups []describe.Group) [][]string {
+	return lists.Map(groups, func(g describe.Group) []string { return []string{g.Name, string(g.BootPath), g.Leads} })
 }
 
 func addLoadBalancerSections(page *page, d *describe.Description) {

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // printAuditTable prints the verdict, the blockers and what to expect, then the details. It ends with the verdict again and what
@@ -43,11 +44,8 @@ func printAuditTable(s console.Streams, r audit.Report, o auditOptions, exitNote
 	return page.print()
 }
 
-func bulletRows(texts []string) (rows [][]string) {
-	for _, t := range texts {
-		rows = append(rows, []string{"-", t})
-	}
-	return rows
+func bulletRows(texts []string) [][]string {
+	return lists.Map(texts, func(t string) []string { return []string{"-", t} })
 }
 
 var joinWords = map[audit.Joinable]string{audit.Joins: "yes", audit.DoesNotJoin: "no", audit.Unknown: "unknown"}
@@ -69,11 +67,8 @@ func nodeJoinRows(groups []audit.Group) (rows [][]string) {
 	return rows
 }
 
-func whatToExpectRows(all []audit.Expectation) (rows [][]string) {
-	for _, e := range all {
-		rows = append(rows, []string{e.Topic, e.Text})
-	}
-	return rows
+func whatToExpectRows(all []audit.Expectation) [][]string {
+	return lists.Map(all, func(e audit.Expectation) []string { return []string{e.Topic, e.Text} })
 }
 
 // maxNames is how many names are listed before the others are only counted.

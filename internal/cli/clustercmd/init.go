@@ -16,6 +16,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
@@ -101,11 +102,8 @@ type controlPlaneRow struct {
 	Addr netip.Addr `yaml:"address"`
 }
 
-func (c clusterFile) controlPlaneAddrs(port uint16) (addrs []netip.AddrPort) {
-	for _, n := range c.ControlPlane {
-		addrs = append(addrs, netip.AddrPortFrom(n.Addr, port))
-	}
-	return addrs
+func (c clusterFile) controlPlaneAddrs(port uint16) []netip.AddrPort {
+	return lists.Map(c.ControlPlane, func(n controlPlaneRow) netip.AddrPort { return netip.AddrPortFrom(n.Addr, port) })
 }
 
 // toClusterFile validates the flags of muster init, and returns the contents of its cluster.yaml.

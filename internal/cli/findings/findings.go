@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -66,11 +67,8 @@ func printNote(w io.Writer, width int, note string) {
 func ExplainCommand(f audit.Finding) shell.Line { return shell.Command("muster explain %s", f.ID) }
 
 // Rows returns the ID, the severity and the observation of findings, for a table.
-func Rows(clusterName string, findings []audit.Finding) (rows [][]string) {
-	for _, f := range groupSimilar(clusterName, findings) {
-		rows = append(rows, []string{f.ID, string(f.Severity), f.String()})
-	}
-	return rows
+func Rows(clusterName string, findings []audit.Finding) [][]string {
+	return lists.Map(groupSimilar(clusterName, findings), func(f similarFindings) []string { return []string{f.ID, string(f.Severity), f.String()} })
 }
 
 // Accepted is shown in place of the severity of an accepted finding.

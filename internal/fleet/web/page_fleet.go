@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/show/page"
 )
@@ -184,9 +185,6 @@ func (v view) putTable(p *page.Page, severalStores bool) {
 }
 
 // labels returns KEY=VALUE for each label, sorted.
-func (it item) labels() (all []string) {
-	for _, key := range slices.Sorted(maps.Keys(it.Labels)) {
-		all = append(all, key+"="+it.Labels[key])
-	}
-	return all
+func (it item) labels() []string {
+	return lists.Map(slices.Sorted(maps.Keys(it.Labels)), func(key string) string { return key + "=" + it.Labels[key] })
 }
