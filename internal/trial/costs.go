@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
@@ -18,12 +17,10 @@ const (
 
 // listCosts lists what AWS charges for.
 func (c *copier) listCosts(groups []group, n *network) (costs []string) {
-	hasBastion := false
 	for _, g := range groups {
 		if g.size > 0 {
 			costs = append(costs, c.describeInstances(g))
 		}
-		hasBastion = hasBastion || g.Role == cluster.RoleBastion
 	}
 
 	if c.original.HasClassicClass() {
@@ -31,7 +28,7 @@ func (c *copier) listCosts(groups []group, n *network) (costs []string) {
 	} else if c.original.API.LoadBalancer != nil {
 		costs = append(costs, "1 Network Load Balancer for the API")
 	}
-	if hasBastion {
+	if slices.ContainsFunc(groups, isBastion) {
 		costs = append(costs, "1 Network Load Balancer for the bastion")
 	}
 	if gateways := n.natGateways(); gateways > 0 {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // A group is an instance group of the original that the copy has too.
@@ -47,22 +48,16 @@ func (c *copier) copyGroups() []group {
 	return groups
 }
 
+func isBastion(g group) bool { return g.Role == cluster.RoleBastion }
+
 // compareImportance sorts the control plane first, and then larger groups before smaller ones.
 func compareImportance(a, b cluster.Group) int {
 	aIsControlPlane, bIsControlPlane := a.Role == cluster.RoleControlPlane, b.Role == cluster.RoleControlPlane
 
-	switch {
-	case aIsControlPlane && bIsControlPlane:
-		return 0
-	case aIsControlPlane:
-		return -1
-	case bIsControlPlane:
-		return 1
-	case a.MinSize != b.MinSize:
-		return cmp.Compare(b.MinSize, a.MinSize)
+	if aIsControlPlane || bIsControlPlane {
+		return lists.TrueFirst(aIsControlPlane, bIsControlPlane)
 	}
-
-	return cmp.Compare(b.MaxSize, a.MaxSize)
+	return cmp.Or(cmp.Compare(b.MinSize, a.MinSize), cmp.Compare(b.MaxSize, a.MaxSize))
 }
 
 // kindOf returns the same text for groups whose copied specs differ only in their zones, their sizes and the size of their instances.
@@ -82,26 +77,22 @@ func (c *copier) kindOf(g group) string {
 // nodes, and a cluster does not validate while one of them is pending
 // (v1.35.1:upup/models/cloudup/resources/addons/metrics-server.addons.k8s.io/k8s-1.11.yaml.template:204).
 func (c *copier) ensureTwoWorkers(groups []group) {
-	var first *group
 	workers := 0
-	for i, g := range groups {
-		if g.Role != cluster.RoleNode {
-			continue
+	for _, g := range groups {
+		if g.Role == cluster.RoleNode {
+			workers += g.size
 		}
-		if first == nil {
-			first = &groups[i]
-		}
-		workers += g.size
 	}
 
-	if first == nil || workers >= 2 {
+	first := slices.IndexFunc(groups, func(g group) bool { return g.Role == cluster.RoleNode })
+	if first < 0 || workers >= 2 {
 		return
 	}
 
 	if workers == 0 {
-		c.notef("All of the original's groups of workers have the minimum size 0. The copy needs workers to validate, so it runs two in %s.", first.Name)
+		c.notef("All of the original's groups of workers have the minimum size 0. The copy needs workers to validate, so it runs two in %s.", groups[first].Name)
 	}
-	first.size = 2
+	groups[first].size = 2
 }
 
 // writeSize fixes a group's size, so that no autoscaler and no warm pool starts an instance that the list of costs lacks.

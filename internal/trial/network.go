@@ -199,16 +199,11 @@ func (c *copier) placeGroup(n *network, g group) {
 // (v1.35.1:pkg/model/awsmodel/api_loadbalancer.go:105). Each zone already has a subnet for a public one.
 func (c *copier) addSubnetsOfBalancers(n *network, groups []group) {
 	api := c.original.API.LoadBalancer
-	hasInternal := api != nil && api.Type == cluster.LoadBalancerInternal
-
+	hasInternalAPI := api != nil && api.Type == cluster.LoadBalancerInternal
 	bastionType := objectAt(c.spec, "topology", "bastion", "loadBalancer")["type"]
-	for _, g := range groups {
-		if g.Role == cluster.RoleBastion && bastionType == string(cluster.LoadBalancerInternal) {
-			hasInternal = true
-		}
-	}
+	hasInternalBastion := slices.ContainsFunc(groups, isBastion) && bastionType == string(cluster.LoadBalancerInternal)
 
-	if hasInternal {
+	if hasInternalAPI || hasInternalBastion {
 		for _, zone := range n.zones {
 			n.ensureSubnet(zone, privateSubnet)
 		}
