@@ -44,11 +44,7 @@ func suggestCommand(root *cobra.Command, line []string) string {
 		return command
 	}
 	best, found := maxCost+1, ""
-	var walk func(*cobra.Command)
-	walk = func(c *cobra.Command) {
-		for _, sub := range c.Commands() {
-			walk(sub)
-		}
+	forEachCommand(root, func(c *cobra.Command) {
 		command, cost, ok := rewriteAs(c, line)
 		switch {
 		case !ok || cost > best:
@@ -57,8 +53,7 @@ func suggestCommand(root *cobra.Command, line []string) string {
 		default:
 			best, found = cost, command
 		}
-	}
-	walk(root)
+	})
 	return found
 }
 
@@ -118,7 +113,8 @@ func rewriteAs(c *cobra.Command, line []string) (command string, cost int, ok bo
 // the path, and the cost of names that are missing, misspelt or misplaced.
 func matchPath(c *cobra.Command, path, words []string) (used []int, cost int, ok bool) {
 	for i, p := range path {
-		at, far := findNearestWord(p, ancestorAliases(c, len(path)-i), words, used)
+		named, _, _ := c.Root().Find(path[:i+1]) // c, or a command above it
+		at, far := findNearestWord(p, named.Aliases, words, used)
 		switch {
 		case at >= 0:
 			used = append(used, at)
@@ -135,14 +131,6 @@ func matchPath(c *cobra.Command, path, words []string) (used []int, cost int, ok
 		cost += costOrder
 	}
 	return used, cost, len(used) > 0
-}
-
-// ancestorAliases returns the other names of the command that is up-1 levels above c.
-func ancestorAliases(c *cobra.Command, up int) []string {
-	for ; up > 1; up-- {
-		c = c.Parent()
-	}
-	return c.Aliases
 }
 
 // findNearestWord returns the index of the word that equals name or one of its aliases, or else resembles name; -1 if
