@@ -128,18 +128,17 @@ func runEdit(ctx context.Context, s console.Streams, o editOptions, pick func(*s
 			return console.Usagef("%s: %w", store.Where(st, old.Key), err)
 		}
 	} else if data, draft, err = editText(ctx, s, old); err != nil {
-		return err
+		return keepDraft(ctx, s, draft, false, err)
 	}
 	p := statestore.Proposal{
 		Store: st, Was: c, Now: c.With(store.Object{Key: old.Key, Data: data}),
 		Writes: []store.Write{{Old: old, Data: data}},
 	}
-	return keepDraft(ctx, s, draft, func() (settled bool, err error) {
-		if _, err := p.Check(); err != nil {
-			return false, err
-		}
-		return p.Apply(ctx, s, o.yes)
-	})
+	if _, err := p.Check(); err != nil {
+		return keepDraft(ctx, s, draft, false, err)
+	}
+	settled, err := p.Apply(ctx, s, o.yes)
+	return keepDraft(ctx, s, draft, settled, err)
 }
 
 // secretField matches a password: the last field of a path, or a key in a mapping.
@@ -160,21 +159,17 @@ func parseSetFlags(set []string) ([]spec.Change, error) {
 	return changes, nil
 }
 
-// keepDraft calls do, and removes the draft file if do reports it as settled. Otherwise it tells the user where the
+// keepDraft removes the draft file if the edit is settled, and has not failed. Otherwise it tells the user where the
 // file is; after an interrupt it prints that itself, because the error is not printed.
-func keepDraft(ctx context.Context, s console.Streams, file string, do func() (settled bool, err error)) error {
-	settled, err := do()
+func keepDraft(ctx context.Context, s console.Streams, file string, settled bool, err error) error {
 	switch {
 	case file == "":
 		return err
-	case ctx.Err() != nil:
+	case err != nil && ctx.Err() == nil:
+		return fmt.Errorf("%w; your edits are saved in %s", err, file)
+	case ctx.Err() != nil || !settled:
 		fmt.Fprintf(s.Err, "your edits are saved in %s\n", file)
 		return err
-	case err != nil:
-		return fmt.Errorf("%w; your edits are saved in %s", err, file)
-	case !settled:
-		fmt.Fprintf(s.Err, "your edits are saved in %s\n", file)
-		return nil
 	}
 	return os.Remove(file)
 }
@@ -200,10 +195,10 @@ func editText(ctx context.Context, s console.Streams, o store.Object) (data []by
 	cmd := exec.Command(words[0], append(words[1:], f.Name())...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = s.In, console.Verbatim(s.Err), console.Verbatim(s.Err)
 	if err := cmd.Run(); err != nil {
-		return nil, "", keepDraft(ctx, s, f.Name(), func() (bool, error) { return false, fmt.Errorf("editor %s: %w", words[0], err) })
+		return nil, f.Name(), fmt.Errorf("editor %s: %w", words[0], err)
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, "", keepDraft(ctx, s, f.Name(), func() (bool, error) { return false, err })
+		return nil, f.Name(), err
 	}
 	edited, err := os.Open(f.Name())
 	if err != nil {
@@ -211,10 +206,10 @@ func editText(ctx context.Context, s console.Streams, o store.Object) (data []by
 	}
 	defer edited.Close()
 	if data, err = io.ReadAll(io.LimitReader(edited, spec.MaxSize+1)); err != nil {
-		return nil, f.Name(), err
+		return nil, "", err
 	}
 	if data, err = plaintext.Decode(data); err != nil {
-		return nil, "", keepDraft(ctx, s, f.Name(), func() (bool, error) { return false, console.Usagef("read the edited file: %w", err) })
+		return nil, f.Name(), console.Usagef("read the edited file: %w", err)
 	}
 	return data, f.Name(), nil
 }
