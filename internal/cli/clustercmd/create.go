@@ -82,10 +82,10 @@ have no flag. To build the cluster afterwards, run kops update cluster --yes.
 	return cmd
 }
 
-// config parses the flags into the settings of a new cluster's manifest. base is the state store's URL.
-func (o createOptions) config(base string) (manifest.Config, error) {
+// config parses the flags into the settings of a new cluster's manifest, except for its state store.
+func (o createOptions) config() (manifest.Config, error) {
 	c := o.Config
-	c.Name, c.StateStore, c.Cloud = o.Flags.Name, base, cluster.Cloud(o.cloud)
+	c.Name, c.Cloud = o.Flags.Name, cluster.Cloud(o.cloud)
 	switch dns := strings.ToLower(o.dns); {
 	case dns == "none" || dns == "":
 	case dns == "gossip" || (dns == "public" || dns == "private") && cluster.IsGossipName(o.Flags.Name):
@@ -127,7 +127,8 @@ func createClusterSpec(ctx context.Context, s console.Streams, o createOptions) 
 		return err
 	}
 	// Invalid flags are reported before a state store is opened.
-	if _, err := o.config(""); err != nil {
+	c, err := o.config()
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
@@ -136,10 +137,7 @@ func createClusterSpec(ctx context.Context, s console.Streams, o createOptions) 
 	if err != nil {
 		return err
 	}
-	c, err := o.config(st.URL())
-	if err != nil {
-		return err
-	}
+	c.StateStore = st.URL()
 	m, err := manifest.New(c)
 	if err != nil {
 		return console.Usagef("create %s: %w", o.Flags.Name, console.FirstError(err))
