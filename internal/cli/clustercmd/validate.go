@@ -87,11 +87,8 @@ func validateCluster(ctx context.Context, s console.Streams, f statestore.Flags,
 		return err
 	}
 	statestore.WarnGossip(s, c, parsed) // unknown fields are findings below
-	v := validation{Cluster: c.Name, DNSMode: dnsModeOf(c, parsed), KopsVersion: c.KopsVersion, Findings: []finding{}}
-	v.add(specFindings(c, parsed)...)
-	v.add(unknownFindings(parsed)...)
-	v.add(etcdFindings(c, parsed)...)
-	v.add(completedFindings(st, c, parsed, completed)...)
+	found := slices.Concat(specFindings(c, parsed), unknownFindings(parsed), etcdFindings(c, parsed), completedFindings(st, c, parsed, completed))
+	v := validation{Cluster: c.Name, DNSMode: dnsModeOf(c, parsed), KopsVersion: c.KopsVersion, Findings: append([]finding{}, found...)}
 	if output == "json" {
 		if err := console.WriteJSON(s.Out, v); err != nil {
 			return err
@@ -104,8 +101,6 @@ func validateCluster(ctx context.Context, s console.Streams, f statestore.Flags,
 	}
 	return nil
 }
-
-func (v *validation) add(f ...finding) { v.Findings = append(v.Findings, f...) }
 
 func (v *validation) print(s console.Streams) {
 	fmt.Fprintf(s.Out, "%s   %s   kOps %s\n", v.Cluster, dnsModeName(v.DNSMode), console.OrNotSet(v.KopsVersion))
