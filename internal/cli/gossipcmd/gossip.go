@@ -133,18 +133,15 @@ func (o *gossipFlags) findPeers(ctx context.Context, s console.Streams, at []str
 			return nil, nil, err
 		}
 	}
-	either := gossip.EitherReader{}
-	for _, mesh := range []gossip.Mesh{gossip.Weave, gossip.Memberlist} {
-		side := gossip.NewConnector(mesh, found[mesh], secret, dial)
+	weave := gossip.NewConnector(gossip.Weave, found[gossip.Weave], secret, dial)
+	memberlist := gossip.NewConnector(gossip.Memberlist, found[gossip.Memberlist], secret, dial)
+	for _, side := range []gossip.Connector{weave, memberlist} {
 		if len(side.Seeds) > 0 {
 			sides = append(sides, side)
 		}
-		if mesh == gossip.Weave {
-			either.Weave = side.Reader
-		} else {
-			either.Memberlist = side.Reader
-		}
 	}
+
+	either := gossip.EitherReader{Weave: weave.Reader, Memberlist: memberlist.Reader}
 	for _, a := range found[anyMesh] {
 		unknown = append(unknown, gossip.Target{Addr: a, Reader: either})
 	}

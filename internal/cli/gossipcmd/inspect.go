@@ -86,16 +86,13 @@ func runInspect(ctx context.Context, s console.Streams, o inspectOptions, args [
 
 // failOnFindings returns the error that --fail-on-findings asks for.
 func (o inspectOptions) failOnFindings(r gossip.Report) error {
-	if !o.fail {
-		return nil
-	}
 	var codes []string
 	for _, f := range r.Findings {
 		if f.Severity != gossip.Info && !slices.Contains(o.ignore, f.Code) {
 			codes = append(codes, f.Code)
 		}
 	}
-	if len(codes) == 0 {
+	if !o.fail || len(codes) == 0 {
 		return nil
 	}
 	slices.Sort(codes)

@@ -53,18 +53,16 @@ func (o *gossipFlags) resolvePeer(ctx context.Context, text string, spec *cluste
 // meshesAt returns the gossip protocols of the peer text: those that which names, or else by its port or the spec.
 func meshesAt(which, text string, port uint16, spec *cluster.Cluster) ([]gossip.Mesh, error) {
 	byPort := gossip.MeshOfPort(port)
-	both := []gossip.Mesh{gossip.Weave, gossip.Memberlist}
 	switch which {
 	case string(gossip.Weave), string(gossip.Memberlist):
 		return []gossip.Mesh{gossip.Mesh(which)}, nil
 	case "both":
 		switch {
 		case port == 0:
-			return both, nil
+			return []gossip.Mesh{gossip.Weave, gossip.Memberlist}, nil
 		case byPort == "":
 			return nil, console.Usagef("%s: port %d is not one of kOps's gossip ports, so its protocol is unknown; omit the port, or choose the protocol, as in weave=%s", text, port, text)
 		}
-		return []gossip.Mesh{byPort}, nil
 	case "":
 	default:
 		return nil, console.Usagef("gossip protocol %q; want weave, kops-memberlist or both", which)
