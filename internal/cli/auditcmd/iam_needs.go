@@ -1,7 +1,6 @@
 package auditcmd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -226,11 +225,10 @@ func printComparison(s console.Streams, roleOrFile string, c iam.Comparison) err
 			}
 		}
 	}
-	var page bytes.Buffer
-	fmt.Fprintf(&page, "%s   %s\n", roleOrFile, console.OrNone(total))
-	console.FoldRowsTo(&page, rows, s.Width())
-	_, err := page.WriteTo(s.Out)
-	return err
+	page := newPage(s)
+	page.linef("%s   %s", roleOrFile, console.OrNone(total))
+	page.addTableRows(rows)
+	return page.print()
 }
 
 func newIAMRender(s console.Streams) *cobra.Command {

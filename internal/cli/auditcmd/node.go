@@ -1,6 +1,7 @@
 package auditcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,10 +65,7 @@ func scanGoBinaries(ctx context.Context, s console.Streams, o auditNodeOptions) 
 		}
 		return binscan.Report{Scanned: 1, Binaries: []binscan.Binary{p}, Unreadable: []string{}}, nil
 	}
-	root := o.root
-	if o.node {
-		root = "/"
-	}
+	root := cmp.Or(o.root, "/") // without --root, it is --node
 	if info, err := os.Stat(root); err != nil || !info.IsDir() {
 		return binscan.Report{}, console.Usagef("--root %q is not a readable directory", root)
 	}
@@ -94,10 +92,7 @@ func printUnmaintainedModules(s console.Streams, r binscan.Report) error {
 			rows = append(rows, []string{"MU402", "high", fmt.Sprintf("%s contains %s %s, last released %s: %s", path, d.Path, d.Version, d.LastRelease, d.Why)})
 		}
 	}
-	binaries := humanize.Thousands(len(r.Binaries)) + " Go binaries"
-	if len(r.Binaries) == 1 {
-		binaries = "1 Go binary"
-	}
+	binaries := console.Count(len(r.Binaries), "Go binary", "Go binaries")
 	page := newPage(s)
 	page.linef("%s in %s; %s scanned, %s unreadable", humanize.Count(len(rows), "unmaintained module"), binaries, humanize.Count(r.Scanned, "file"), humanize.Thousands(len(r.Unreadable)))
 	page.addTableRows(rows)

@@ -87,11 +87,10 @@ func joinSummary(r audit.Report) string {
 		}
 	}
 	var parts []string
-	if names := groups[audit.DoesNotJoin]; len(names) > 0 {
-		parts = append(parts, "no, in "+summarizeNames(names, len(r.Groups)))
-	}
-	if names := groups[audit.Unknown]; len(names) > 0 {
-		parts = append(parts, "unknown, in "+summarizeNames(names, len(r.Groups)))
+	for _, answer := range []audit.Joinable{audit.DoesNotJoin, audit.Unknown} {
+		if len(groups[answer]) > 0 {
+			parts = append(parts, joinWords[answer]+", in "+summarizeNames(groups[answer], len(r.Groups)))
+		}
 	}
 	if len(parts) == 0 {
 		parts = append(parts, "yes, in every instance group")
