@@ -12,7 +12,7 @@ import (
 // setHelp makes the help of the root command an overview. muster help all and muster --help-all list every command.
 func setHelp(root *cobra.Command) {
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		if cmd == root && overview != "" && !cmd.Flags().Changed(console.HelpAllFlag) {
+		if cmd == root && !cmd.Flags().Changed(console.HelpAllFlag) {
 			fmt.Fprint(cmd.OutOrStdout(), overview)
 			return
 		}

@@ -166,9 +166,7 @@ func writeCAAndNodeConfigs(s console.Streams, o initOptions) error {
 		return err
 	}
 	key := make([]byte, 32)
-	if _, err := rand.Read(key); err != nil {
-		return err
-	}
+	_, _ = rand.Read(key) // it never fails
 	keyring := []byte("# Muster's gossip keys. The first key encrypts outgoing messages.\n" + base64.StdEncoding.EncodeToString(key) + "\n")
 	for _, n := range c.ControlPlane {
 		if err := c.writeNode(out, n, keyring); err != nil {

@@ -37,6 +37,7 @@ func (f Audit) ReadNodeFiles(ctx context.Context, s console.Streams) (n NodeFile
 			return n, console.Usagef("%s is not the output of muster gossip inspect -o json: %w", console.InputName(f.Gossip), err)
 		}
 	}
+	n.hosts = make(map[string][]byte)
 	for _, arg := range f.Hosts {
 		instance, file, ok := strings.Cut(arg, "=")
 		if !ok || instance == "" || file == "" {
@@ -51,9 +52,6 @@ func (f Audit) ReadNodeFiles(ctx context.Context, s console.Streams) (n NodeFile
 		}
 		if !isHostsFile(data) {
 			return n, console.Usagef("--hosts %s: %s is not a hosts file: no line has an address and a name; copy the node's /etc/hosts again", instance, console.InputName(file))
-		}
-		if n.hosts == nil {
-			n.hosts = make(map[string][]byte)
 		}
 		n.hosts[instance] = data
 	}
