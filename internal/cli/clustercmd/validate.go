@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,16 +119,14 @@ func (v *validation) print(s console.Streams) {
 
 // specFindings returns the problems of the spec itself.
 func specFindings(c *store.Cluster, parsed *cluster.Cluster) (all []finding) {
-	r, ok, err := c.Release()
+	r, _, err := c.Release()
 	if unknown, ok := errors.AsType[*cluster.SpecError](err); ok {
 		all = append(all, finding{
 			Code: "kops-version", Where: path.Base(store.Paths(c.Name).KopsVersion()), Why: unknown.Msg,
 			Next: "inspect the cluster with the kOps that wrote it, and use a muster release that supports that kOps",
 		})
 	}
-	if !ok {
-		r = kops.MigrationRelease
-	}
+	r = cmp.Or(r, kops.MigrationRelease)
 	for _, f := range parsed.Refusals(parsed.DNSMode(r), r) {
 		all = append(all, finding{Code: string(f.Code), Refused: !f.KopsAccepts, Where: f.Path, Why: f.Why, Next: f.Next})
 	}
@@ -194,10 +193,8 @@ func completedFindings(st store.Store, c *store.Cluster, parsed *cluster.Cluster
 	if err != nil {
 		return []finding{{Code: "completed-spec", Where: where, Why: "cannot be read: " + console.FirstError(err).Error(), Next: "run kops update cluster --yes, which rewrites the file"}}
 	}
-	r, ok, _ := c.Release()
-	if !ok {
-		r = kops.MigrationRelease
-	}
+	r, _, _ := c.Release()
+	r = cmp.Or(r, kops.MigrationRelease)
 	if is, was := parsed.DNSMode(r), built.DNSMode(r); is != was {
 		return []finding{{
 			Code: "pending", Where: "spec.topology",
