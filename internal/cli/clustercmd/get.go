@@ -85,12 +85,8 @@ func printClusters(ctx context.Context, s console.Streams, f statestore.Flags, o
 	}
 	objects := lists.Map(read, func(c *store.Cluster) store.Object { return c.Spec })
 	rows, bad := clusterRows(s, read)
-	switch output {
-	case "yaml":
-		writeYAMLObjects(s.Out, objects)
-		return bad
-	case "json":
-		return errors.Join(writeJSONObjects(s.Out, st, objects, f.Name != ""), bad)
+	if output == "yaml" || output == "json" {
+		return errors.Join(writeObjects(s.Out, st, objects, output, f.Name != ""), bad)
 	}
 	header := []string{"NAME", "CLOUD", "ZONES", "KOPS", "DNS MODE"}
 	if output == "wide" {
@@ -261,12 +257,8 @@ func printInstanceGroups(ctx context.Context, s console.Streams, f statestore.Fl
 	if bad == nil {
 		statestore.Warn(s, c, parsed)
 	}
-	switch output {
-	case "yaml":
-		writeYAMLObjects(s.Out, objects)
-		return console.FirstError(bad)
-	case "json":
-		return errors.Join(writeJSONObjects(s.Out, st, objects, len(args) == 1), console.FirstError(bad))
+	if output == "yaml" || output == "json" {
+		return errors.Join(writeObjects(s.Out, st, objects, output, len(args) == 1), console.FirstError(bad))
 	}
 	header := []string{"NAME", "ROLE", "MACHINETYPE", "MIN", "MAX", "ZONES"}
 	if output == "wide" {
@@ -305,18 +297,14 @@ func formatIntOrEmpty(n *int) string {
 	return strconv.Itoa(*n)
 }
 
-// writeYAMLObjects writes objects exactly as they are stored.
-func writeYAMLObjects(w io.Writer, objects []store.Object) {
-	for i, o := range objects {
-		if i > 0 {
-			fmt.Fprintln(w, "---")
-		}
-		_, _ = io.WriteString(w, strings.TrimSuffix(string(o.Data), "\n")+"\n")
+// writeObjects writes objects as YAML, exactly as they are stored, or as JSON: one object, or a list of them.
+func writeObjects(w io.Writer, st store.Store, objects []store.Object, format string, unwrapSingle bool) error {
+	if format == "yaml" {
+		texts := lists.Map(objects, func(o store.Object) string { return strings.TrimSuffix(string(o.Data), "\n") + "\n" })
+		_, _ = io.WriteString(w, strings.Join(texts, "---\n"))
+		return nil
 	}
-}
 
-// writeJSONObjects writes one object, or a list of them.
-func writeJSONObjects(w io.Writer, st store.Store, objects []store.Object, unwrapSingle bool) error {
 	docs := make([]map[string]any, len(objects))
 	for i, o := range objects {
 		if err := spec.Decode(o.Data, &docs[i]); err != nil {
