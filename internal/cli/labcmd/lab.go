@@ -18,7 +18,6 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
-	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -39,7 +38,6 @@ type labUpOptions struct {
 	file     string
 	dnsMode  string
 	protocol string
-	netns    bool
 	api      apiServerOptions
 }
 
@@ -61,7 +59,6 @@ workers.`,
 	f.StringVar(&o.protocol, "overlay", "", protocolUsage+" (default: the spec's gossipConfig, else native)")
 	console.CompleteFlag(cmd, "topology", string(cluster.Gossip), string(cluster.None))
 	console.CompleteFlag(cmd, "overlay", gossipProtocols...)
-	f.BoolVar(&o.netns, "netns", false, "give each node a network namespace and its own /etc/hosts (Linux, root)")
 	o.api.addTo(f)
 	return cmd
 }
@@ -102,15 +99,8 @@ func startLabInBackground(ctx context.Context, s console.Streams, dir string, o 
 	if o.protocol != "" && initialDNSMode(m.Spec, o.dnsMode) == cluster.None {
 		return console.Usagef("--overlay %s: a lab that starts in the DNS mode None does not use gossip; add --topology gossip", o.protocol)
 	}
-	kubernetes, err := o.api.findBinaries()
-	if err != nil {
+	if err := o.api.prepare(); err != nil {
 		return err
-	}
-	o.netns = o.netns || kubernetes.IsReal()
-	if o.netns {
-		if err := netns.Check(); err != nil {
-			return console.Usagef("--netns: %w", err)
-		}
 	}
 	if _, err := (labctl.Client{Dir: dir}).BriefStatus(ctx); err == nil || errors.Is(err, labctl.ErrSlowLab) {
 		return console.Usagef("a lab is already running in %s; stop it with: %s", dir, labCommand(dir, "down"))
@@ -137,7 +127,8 @@ func startLabInBackground(ctx context.Context, s console.Streams, dir string, o 
 	defer log.Close()
 	// Not bound to ctx: the supervisor is to outlive this command. It ends by
 	// `muster lab down`, by SIGTERM, or by itself if the lab does not come up.
-	supervisor := exec.Command(binaries.Muster, SuperviseVerb, base, file, o.dnsMode, o.protocol, fmt.Sprint(o.netns), kubernetes.APIServer, kubernetes.Etcd)
+	supervisor := exec.Command(binaries.Muster, SuperviseVerb, base, file, o.dnsMode, o.protocol, fmt.Sprint(o.api.netns),
+		o.api.kubernetes.APIServer, o.api.kubernetes.Etcd)
 	supervisor.Stdout, supervisor.Stderr = log, log
 	detach(supervisor)
 	if err := supervisor.Start(); err != nil {

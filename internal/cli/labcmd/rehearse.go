@@ -22,7 +22,6 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
-	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -34,13 +33,11 @@ type rehearseOptions struct {
 	release   cmdflags.Release
 	protocol  string
 	fault     string
-	netns     bool
 	output    string
 	dir       string
 	verbose   bool
 
-	api        apiServerOptions
-	kubernetes lab.Kubernetes // the binaries that api found
+	api apiServerOptions
 }
 
 // NewRehearse returns the command muster rehearse, which simulates a cluster's migration on this machine.
@@ -95,7 +92,6 @@ func (o *rehearseOptions) addTo(cmd *cobra.Command) {
 	f.StringVar(&o.plan, "plan", "", "rehearse the plan in `file` instead of creating one; the plan sets the DNS mode")
 	f.StringVar(&o.protocol, "overlay", "", protocolUsage+" (default: the same as the cluster's nodes)")
 	f.StringVar(&o.fault, "fault", "", "`kind` of failure to inject, as listed above")
-	f.BoolVar(&o.netns, "netns", false, "give each node a network namespace and its own /etc/hosts (Linux, root)")
 	o.api.addTo(f)
 	console.CompleteFlag(cmd, "to", string(cluster.Hybrid), string(cluster.None))
 	o.planFlags.AddTo(cmd)
@@ -150,15 +146,8 @@ type rehearsalTarget struct {
 
 // runRehearse rehearses one cluster after the other.
 func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subjects []rehearsalTarget) error {
-	var err error
-	if o.kubernetes, err = o.api.findBinaries(); err != nil {
+	if err := o.api.prepare(); err != nil {
 		return err
-	}
-	o.netns = o.netns || o.kubernetes.IsReal()
-	if o.netns {
-		if err := netns.Check(); err != nil {
-			return console.Usagef("--netns: %w", err)
-		}
 	}
 	binaries, err := lab.FindBinaries()
 	if err != nil {
@@ -243,7 +232,7 @@ func outdatedPlanError(file, name string, changed []string) error {
 // rehearseOne rehearses one cluster, or refuses it.
 func rehearseOne(ctx context.Context, o rehearseOptions, cfg rehearse.Config, binaries lab.Binaries, dir string, p *progressPrinter) (evidence.Rehearsal, error) {
 	cfg.Mesh, cfg.Fault = cmp.Or(lab.Mesh(o.protocol), cfg.Mesh), o.fault
-	cfg.Binaries, cfg.Kubernetes, cfg.Netns = binaries, o.kubernetes, o.netns
+	cfg.Binaries, cfg.Kubernetes, cfg.Netns = binaries, o.api.kubernetes, o.api.netns
 	cfg.Dir, cfg.Progress = filepath.Join(dir, "lab"), p
 	none, why := cfg.InitialEvidence(), cfg.RefusalReason()
 	if why != "" {
