@@ -156,11 +156,8 @@ func labCommand(dir string, words ...string) shell.Line {
 // newLabDir makes the lab's directory, and refuses one that holds anything but
 // the remains of an earlier lab.
 func newLabDir(dir string) (string, error) {
-	base, err := filepath.Abs(dir)
+	base, err := absoluteLabDir(dir)
 	if err != nil {
-		return "", err
-	}
-	if err := checkLabDirLength(base); err != nil {
 		return "", err
 	}
 	if err := os.MkdirAll(base, 0o755); err != nil {
@@ -193,11 +190,12 @@ func newLabDir(dir string) (string, error) {
 // Unix sockets, which are below it, to about a hundred.
 const maxPath = 50
 
-func checkLabDirLength(dir string) error {
-	if len(dir) > maxPath {
-		return console.Usagef("--dir %s has %d characters; use at most %d, because the paths of Unix sockets are limited", dir, len(dir), maxPath)
+func absoluteLabDir(dir string) (string, error) {
+	base, err := filepath.Abs(dir)
+	if len(base) > maxPath {
+		return "", console.Usagef("--dir %s has %d characters; use at most %d, because the paths of Unix sockets are limited", base, len(base), maxPath)
 	}
-	return nil
+	return base, err
 }
 
 // labLog is the log of the supervisor, in the lab's directory.

@@ -264,10 +264,8 @@ func workDir(dir string) (base string, keep bool, err error) {
 		base, err = os.MkdirTemp("", "muster-")
 		return base, false, err
 	}
-	if base, err = filepath.Abs(dir); err != nil {
-		return "", true, err
-	}
-	if err := checkLabDirLength(base); err != nil {
+	base, err = absoluteLabDir(dir)
+	if err != nil {
 		return "", true, err
 	}
 	if entries, err := os.ReadDir(base); err == nil && len(entries) > 0 {
