@@ -240,8 +240,7 @@ func printDeprecation(s console.Streams, o gossipFlags) {
 
 // unsafeToRefusal wraps a [gossip.UnsafeError] in a [console.Refusal], for its exit code. Other errors pass through.
 func unsafeToRefusal(err error) error {
-	var unsafe *gossip.UnsafeError
-	if errors.As(err, &unsafe) {
+	if errors.As(err, new(*gossip.UnsafeError)) {
 		return console.Refusal{Err: err}
 	}
 	return err

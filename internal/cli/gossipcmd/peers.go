@@ -11,7 +11,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/gossip"
-	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist/visit"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
@@ -118,17 +117,4 @@ func resolveHost(ctx context.Context, text, host string) (netip.Addr, error) {
 	}
 	slices.SortStableFunc(addrs, func(a, b netip.Addr) int { return a.Unmap().BitLen() - b.Unmap().BitLen() })
 	return addrs[0].Unmap(), nil
-}
-
-// dialerAndPeers returns the dialer through the API server, nil for direct connections, and the peers to query.
-func (o *gossipFlags) dialerAndPeers(ctx context.Context, s console.Streams, at []string) (visit.Dialer, []string, error) {
-	switch {
-	case o.via == "" && (o.kubeconfig != "" || o.context != ""):
-		return nil, nil, console.Usagef("--kubeconfig and --context are for --via kubernetes")
-	case o.via == "":
-		return nil, at, nil
-	case o.via != "kubernetes":
-		return nil, nil, console.Usagef("--via %q; want kubernetes", o.via)
-	}
-	return o.viaKubernetes(ctx, s, at)
 }

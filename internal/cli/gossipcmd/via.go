@@ -11,8 +11,18 @@ import (
 	"github.com/muster-dev/muster/internal/kube/portforward"
 )
 
-// viaKubernetes returns a dialer that forwards ports, and the peers to ask: at, or else the control plane.
-func (o *gossipFlags) viaKubernetes(ctx context.Context, s console.Streams, at []string) (visit.Dialer, []string, error) {
+// dialerAndPeers returns the dialer that forwards ports through the API server, nil for direct connections, and the peers to
+// query: at, or else the control plane.
+func (o *gossipFlags) dialerAndPeers(ctx context.Context, s console.Streams, at []string) (visit.Dialer, []string, error) {
+	switch {
+	case o.via == "" && (o.kubeconfig != "" || o.context != ""):
+		return nil, nil, console.Usagef("--kubeconfig and --context are for --via kubernetes")
+	case o.via == "":
+		return nil, at, nil
+	case o.via != "kubernetes":
+		return nil, nil, console.Usagef("--via %q; want kubernetes", o.via)
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	g, err := portforward.Open(ctx, kube.Config{Kubeconfig: o.kubeconfig, Context: o.context})
