@@ -7,7 +7,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -41,34 +40,29 @@ func (o auditOptions) findKops(ctx context.Context, release kops.Release) (*kops
 }
 
 // addKopsPreview adds the result of a kOps dry run on the current spec. It fails only if ctx ends.
-func (r *readiness) addKopsPreview(ctx context.Context, s console.Streams, kops *kopsbin.Kops, in audit.Input) error {
+func (r *readiness) addKopsPreview(ctx context.Context, s console.Streams, binary *kopsbin.Kops, in audit.Input) error {
 	wait := s.BeginWait("kOps is previewing today's spec (1 preview left)")
 	defer wait.End()
 
-	p, err := preview.Run(ctx, kops, preview.Request{Cluster: in.Spec.Name, Update: plan.Update{Overrides: in.Shell().LifecycleOverrides}})
+	p, err := preview.Run(ctx, binary, preview.Request{Cluster: in.Spec.Name, Update: plan.Update{Overrides: in.Shell().LifecycleOverrides}})
 	var refused *preview.RefusedError
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.As(err, &refused):
-		r.Ready, r.Plan = false, r.planDespiteRefusal()
-		r.Blockers = append(r.Blockers, fmt.Sprintf("kOps %s refuses the spec: %s", kops.Version, refused.Reason))
+		r.Ready = false
+		// kOps 1.37 refuses gossip, which a migration fixes, whereas none can start with a spec that kOps 1.36 refuses.
+		if r.Release.Has(kops.Hybrid) {
+			r.Plan = ""
+		}
+		r.Blockers = append(r.Blockers, fmt.Sprintf("kOps %s refuses the spec: %s", binary.Version, refused.Reason))
 	case err != nil:
 		r.Ready = false
-		r.Unknown = append(r.Unknown, fmt.Sprintf("whether kOps %s accepts the spec: %v", kops.Version, err))
+		r.Unknown = append(r.Unknown, fmt.Sprintf("whether kOps %s accepts the spec: %v", binary.Version, err))
 	default:
 		edits, _ := in.UnappliedChanges() // the report names an incomplete list
 		migrates := in.Spec.DNSMode(r.Release) != in.DNSMode()
-		r.KopsPreview = new(preview.Sort(p.Resources, preview.Causes{Kops: kops.Version, LastKops: in.Version, Migrates: migrates, Edits: edits}))
+		r.KopsPreview = new(preview.Sort(p.Resources, preview.Causes{Kops: binary.Version, LastKops: in.Version, Migrates: migrates, Edits: edits}))
 	}
 	return nil
-}
-
-// planDespiteRefusal returns the DNS mode to suggest a migration to after kOps refused the spec, or "": kOps 1.37
-// refuses gossip, which a migration fixes, whereas none can start with a spec that kOps 1.36 refuses.
-func (r *readiness) planDespiteRefusal() cluster.DNSMode {
-	if r.Release.Has(kops.Hybrid) {
-		return ""
-	}
-	return r.Plan
 }
