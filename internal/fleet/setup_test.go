@@ -76,7 +76,7 @@ func (s *setup) status() Status { return must(s.Status(s.t.Context())) }
 
 func (s *setup) release(ahead bool) {
 	for _, c := range s.status().Clusters {
-		must(s.Approve(s.t.Context(), c, ahead, runstate.Request{By: "ann"}))
+		must(s.Approve(s.t.Context(), c, ahead, runstate.Request{By: "ann"}, func(store.Store, plan.File, plan.Planned) error { return nil }))
 	}
 }
 

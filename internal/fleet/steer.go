@@ -64,17 +64,15 @@ func (f Fleet) updateRunControl(ctx context.Context, s ClusterStatus, change fun
 type Objection func(store.Store, plan.File, plan.Planned) error
 
 // Approve approves the step that a cluster waits at or, with ahead, all of its remaining steps that need approval. It returns
-// those steps. An error of one of the objections, which are made about each step, keeps it from approving any.
-func (f Fleet) Approve(ctx context.Context, s ClusterStatus, ahead bool, w runstate.Request, objections ...Objection) ([]plan.Planned, error) {
+// those steps. An objection to any step keeps it from approving any.
+func (f Fleet) Approve(ctx context.Context, s ClusterStatus, ahead bool, w runstate.Request, object Objection) ([]plan.Planned, error) {
 	steps := s.stepsToApprove()
 	if !ahead {
 		steps = slices.DeleteFunc(steps, func(step plan.Planned) bool { return s.Phase != wave.AwaitingApproval || step.Number != s.Done+1 })
 	}
-	for _, object := range objections {
-		for _, step := range steps {
-			if err := object(f.Stores[s.cluster.State], s.cluster.Plan, step); err != nil {
-				return nil, err
-			}
+	for _, step := range steps {
+		if err := object(f.Stores[s.cluster.State], s.cluster.Plan, step); err != nil {
+			return nil, err
 		}
 	}
 	return steps, f.changeApprovals(ctx, s, steps, func(c *runstate.Control, step plan.Planned) { c.Approve(s.passNumber(), step, w) })
