@@ -96,10 +96,7 @@ func printTrial(ctx context.Context, s console.Streams, f statestore.Flags) erro
 // nodesGossip reports whether a cluster's nodes use gossip although its spec has the DNS type None, because no update has applied that.
 func nodesGossip(ctx context.Context, st store.Store, stored *store.Cluster) (bool, error) {
 	spec, err := stored.Parse()
-	if err != nil {
-		return false, console.UsageError{Err: console.FirstError(err)}
-	}
-	if !spec.UsesNoneDNS() {
+	if err != nil || !spec.UsesNoneDNS() { // trial.New reports a spec that cannot be parsed
 		return false, nil
 	}
 
