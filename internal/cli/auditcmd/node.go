@@ -40,13 +40,12 @@ func auditBinariesForUnmaintainedModules(ctx context.Context, s console.Streams,
 		_, err = s.Out.Write(data)
 		return err
 	case "json":
-		if err := console.WriteJSON(s.Out, r); err != nil {
-			return err
-		}
+		err = console.WriteJSON(s.Out, r)
 	default:
-		if err := printUnmaintainedModules(s, r); err != nil {
-			return err
-		}
+		err = printUnmaintainedModules(s, r)
+	}
+	if err != nil {
+		return err
 	}
 	if slices.ContainsFunc(r.Binaries, func(p binscan.Binary) bool { return len(p.Unmaintained) > 0 }) {
 		return console.ErrFound

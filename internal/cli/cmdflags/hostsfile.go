@@ -61,19 +61,17 @@ func checkOrigin(text []byte, id string, in *audit.Input) error {
 	if in.Cloud == nil {
 		return nil
 	}
-	var node *cloud.Instance
+	known := false
 	named := map[string]string{} // instances by the names that a machine gives itself
 	for _, g := range in.Cloud.Groups {
 		for _, i := range g.Instances {
-			if i.ID == id {
-				node = &i
-			}
+			known = known || i.ID == id
 			for _, name := range hostnamesOf(i) {
 				named[strings.ToLower(name)] = i.ID
 			}
 		}
 	}
-	if node == nil {
+	if !known {
 		return console.Usagef("--hosts: no instance %q in the cluster; see the cloud's console for its ID", id)
 	}
 	ours, foreign := false, ""

@@ -19,7 +19,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/disk/secretfile"
 	"github.com/muster-dev/muster/internal/gossip"
-	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist/visit"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -120,8 +119,8 @@ func (o *gossipFlags) newSession(ctx context.Context, s console.Streams, at []st
 
 // findPeers returns the peers to connect to, by mesh, and those whose mesh is unknown.
 func (o *gossipFlags) findPeers(ctx context.Context, s console.Streams, at []string, spec *cluster.Cluster, secret []byte) (sides []gossip.Connector, unknown []gossip.Target, err error) {
-	var dial visit.Dialer
-	if dial, at, err = o.dialerAndPeers(ctx, s, at); err != nil {
+	dial, at, err := o.dialerAndPeers(ctx, s, at)
+	if err != nil {
 		return nil, nil, err
 	}
 	if len(at) == 0 {

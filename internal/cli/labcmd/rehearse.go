@@ -175,9 +175,7 @@ func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subj
 		if errors.As(err, new(console.Refusal)) {
 			refused++
 			r.Refused = err.Error()
-			err = nil
-		}
-		if err != nil {
+		} else if err != nil {
 			return err
 		}
 		if !keep {
