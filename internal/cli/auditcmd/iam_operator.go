@@ -98,9 +98,8 @@ func (o operatorOptions) policy() policy.Policy {
 		p.Statements = append(p.Statements, o.changeStatements()...)
 	}
 	if o.addresses {
-		role := "arn:" + o.partition + ":iam::*:role/" + roleNamePattern("masters."+cmp.Or(o.name, "*"))
 		p.Statements = append(p.Statements, allowStatement("ReserveAddresses", aws.ReservePermissions(), "*"),
-			allowStatement("PermitHolders", []string{"iam:DeleteRolePolicy", "iam:GetRole", "iam:PutRolePolicy"}, role))
+			allowStatement("PermitHolders", []string{"iam:DeleteRolePolicy", "iam:GetRole", "iam:PutRolePolicy"}, o.role("masters")))
 	}
 	if bucket, ok := strings.CutPrefix(o.state, "s3://"); ok {
 		arn, path := "arn:"+o.partition+":s3:::", strings.TrimSuffix(bucket, "/")
@@ -148,13 +147,10 @@ func (o operatorOptions) changeStatements() []policy.Statement {
 		s.Conditions = append([]policy.Condition{{Operator: matches, Key: key + "/KubernetesCluster", Values: []string{name}}}, more...)
 		return s
 	}
-	role := func(kind string) string {
-		return "arn:" + o.partition + ":iam::*:role/" + roleNamePattern(kind+"."+name)
-	}
 	return []policy.Statement{
 		allowStatement("SeeWhatChanges", see, "*"),
-		allowStatement("ChangeWorkersRole", roles, role("nodes")),
-		allowStatement("ChangeControlPlaneRoles", roles, role("masters"), role("apiservers")),
+		allowStatement("ChangeWorkersRole", roles, o.role("nodes")),
+		allowStatement("ChangeControlPlaneRoles", roles, o.role("masters"), o.role("apiservers")),
 		tagged(allowStatement("ChangeTheCluster", own, "*"), "aws:ResourceTag"),
 		allowStatement("DeleteListeners", listeners, o.listenerPatterns()...),
 		tagged(allowStatement("MakeOwn", create, "*"), "aws:RequestTag"),
@@ -162,12 +158,13 @@ func (o operatorOptions) changeStatements() []policy.Statement {
 	}
 }
 
-// roleNamePattern returns a pattern for a role that kOps made: names over 64 letters end in a hash of six instead.
-func roleNamePattern(name string) string {
+// role returns a pattern for the ARN of a role that kOps made: names over 64 letters end in a hash of six instead.
+func (o operatorOptions) role(kind string) string {
+	name := kind + "." + cmp.Or(o.name, "*")
 	if len(name) > 64 {
-		return name[:64-7] + "-??????"
+		name = name[:64-7] + "-??????"
 	}
-	return name
+	return "arn:" + o.partition + ":iam::*:role/" + name
 }
 
 // stateStoreStatements returns the statements about the state store at a path of S3.
