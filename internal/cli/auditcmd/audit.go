@@ -128,19 +128,17 @@ need those permissions.`,
 		Example: "  muster audit cluster atlas.k8s.local --state s3://kops-state\n  muster audit cluster -f cluster.yaml -o sarif\n" +
 			"  muster audit cluster atlas.k8s.local --state s3://kops-state --ready-for 1.37",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(o.files) > 0 && len(args) > 0 {
-				return console.Usagef("a cluster name cannot be used with -f: the manifest has the name")
-			}
-			if len(o.files) > 0 && o.kube != (kube.Config{}) {
-				return console.Usagef("--kubeconfig and --context cannot be used with -f, which checks only a manifest")
-			}
-			if len(o.files) > 0 && len(o.more.Hosts) > 0 {
-				return console.Usagef("--hosts cannot be used with -f: the addresses are checked against the cloud; use --state")
-			}
-			if len(o.files) == 0 {
+			switch {
+			case len(o.files) == 0:
 				if err := o.ParseNameToRead(s, cmd, args, o.kube); err != nil {
 					return err
 				}
+			case len(args) > 0:
+				return console.Usagef("a cluster name cannot be used with -f: the manifest has the name")
+			case o.kube != kube.Config{}:
+				return console.Usagef("--kubeconfig and --context cannot be used with -f, which checks only a manifest")
+			case len(o.more.Hosts) > 0:
+				return console.Usagef("--hosts cannot be used with -f: the addresses are checked against the cloud; use --state")
 			}
 			return auditCluster(cmd.Context(), s, o)
 		},
