@@ -15,11 +15,11 @@ import (
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-// FindKops returns the first binary of this machine whose version is accepted: $KOPS, kops or one of [versionedNames] in PATH, or the
-// wanted version in the cache. It returns nil if there is none. state is the URL of the state store.
+// FindKops returns the first binary of this machine whose version is accepted: $KOPS, kops in PATH, the wanted version in the cache,
+// or one of [versionedNames] in PATH. It returns nil if there is none. state is the URL of the state store.
 func FindKops(ctx context.Context, open kopsbin.Opener, state, wanted string, accepts func(version string) bool) *kopsbin.Kops {
 	cached, _ := cachedKops(wanted)
-	for _, path := range slices.Concat([]string{os.Getenv("KOPS"), "kops"}, versionedNames(wanted), []string{cached}) {
+	for _, path := range slices.Concat([]string{os.Getenv("KOPS"), "kops", cached}, versionedNames(wanted)) {
 		if path == "" {
 			continue
 		}
