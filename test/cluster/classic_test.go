@@ -28,7 +28,7 @@ func TestMigrationAndRollbackOfOldClusters(t *testing.T) {
 		"aged": func(t *testing.T) *setup {
 			s := loadSetup(t, fixture.Aged)
 			s.realKops()
-			s.kopsBefore("edit", "cluster", "--set=spec.kubernetesVersion=1.34.2") // that of the test's API server
+			s.kopsBefore("edit", "cluster", "--set=spec.kubernetesVersion=1.34.2")                                                                   // that of the test's API server
 			s.kopsBefore("edit", "cluster", "--set=spec.cloudControllerManager.image=registry.k8s.io/provider-aws/cloud-controller-manager:v1.36.1") // as MU775 demands
 			s.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
 			// The sample has no user data, so its first instances cannot boot.
