@@ -15,8 +15,8 @@ import (
 )
 
 // successorProblem says why the next instance of a control-plane group that is still to be replaced could not boot or could get
-// other data for etcd, or why its boot files could not be listed; empty otherwise. If another check cannot be made, a migration gets an
-// error. A rollback has to end, and only logs that.
+// other data for etcd, or why its boot files could not be listed; empty otherwise. If another check cannot be made, a migration on AWS gets
+// an error. A rollback has to end, and only logs that.
 //
 // It is part of every snapshot, and so also of the one after the drain that a termination requires.
 func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory, rolled []roll.Group) (string, error) {
@@ -53,7 +53,10 @@ func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory, roll
 			return fmt.Sprintf("cannot verify that the state store has the files that a new instance of %s reads at boot, so no control-plane node is terminated: %s; "+
 				"you need permission to list the cluster's folder in the state store (s3:ListBucket on AWS)", g.Name, s.Unreadable), nil
 		}
-		if len(s.NotChecked) > 0 && !c.step.Reverts { // which is an error, since the next observation may settle it
+
+		// Other clouds show parts of a boot to no credentials, such as the user data; see [kopsDelete.checkSuccessor] for what they do show.
+		mustBeKnown := c.env.OnAWS() && !c.step.Reverts
+		if len(s.NotChecked) > 0 && mustBeKnown { // which is an error, since the next observation may settle it
 			return "", fmt.Errorf("it is unknown whether a new instance of %s could boot: %s", g.Name, strings.Join(s.NotChecked, "; "))
 		}
 
