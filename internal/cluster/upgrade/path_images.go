@@ -30,7 +30,7 @@ type ImageState int
 const (
 	NotLookedUp ImageState = iota
 	Found
-	// Deprecated: kOps finds the AMI only by its ID.
+	// Deprecated means that kOps finds the AMI only by its ID.
 	Deprecated
 	// Gone: no instance can be launched from it.
 	Gone
