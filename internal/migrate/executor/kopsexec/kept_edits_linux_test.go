@@ -127,7 +127,11 @@ func TestARunStopsIfAKeptEditCannotBeMadeAgain(t *testing.T) {
 
 		var result reconcile.Result
 		for approve := false; result.Ended == "" || result.Ended == runstate.EndedWaiting; approve = result.Prompt != nil {
-			result, _ = a.once(journal.Forward, approve)
+			var err error
+			result, err = a.once(journal.Forward, approve)
+			if result.Ended == "" {
+				t.Fatalf("the run has not begun: %v", err)
+			}
 			a.options.Confirmed = []string{string(result.StepID)}
 		}
 		allow := regexp.MustCompile(`--allow-change (\S+)`).FindStringSubmatch(result.Why)
