@@ -21,7 +21,8 @@ spec:
     loadBalancer:
       class: Network
       type: Public
-  cloudControllerManager: {image: "registry.k8s.io/provider-aws/cloud-controller-manager:v1.36.1"}
+  cloudControllerManager:
+    image: registry.k8s.io/provider-aws/cloud-controller-manager:v1.36.1
   cloudProvider: aws
   configBase: s3://kops-state/lyra.k8s.local
   kubernetesVersion: 1.34.2

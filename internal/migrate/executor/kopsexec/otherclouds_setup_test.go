@@ -61,7 +61,7 @@ func setupOn(t *testing.T, g cloudtest.Golden, version string) *elsewhere {
 	if err != nil {
 		t.Fatal(err)
 	}
-	provider = struct{ cloud.Provider }{provider} // a site has no machine types, images or quotas; test/clouds does
+	provider = struct{ cloud.Provider }{provider} // a site has no machine types, images, quotas or volumes; test/clouds does
 	s := &elsewhere{site: site, setup: &setup{
 		t: t, name: g.Spec.Name, store: site.Store, provider: provider, kube: kubetest.New(), mesh: &fakeMesh{}, poll: 2 * time.Minute, create: true,
 	}}

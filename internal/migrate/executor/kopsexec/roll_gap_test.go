@@ -104,6 +104,8 @@ func TestAGapInTheObservationDoesNotHideADeadControlPlaneNode(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+				provider = struct{ cloud.Provider }{provider} // as in setupOn
+
 				dieOnCordon := roundTripFunc(func(r *http.Request) (*http.Response, error) {
 					answer, err := s.kube.RoundTrip(r)
 					cordoned := slices.IndexFunc(s.kube.Nodes(), func(name string) bool { return s.kube.Node(name).Spec.Unschedulable })

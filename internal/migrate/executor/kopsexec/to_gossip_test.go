@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -44,9 +46,14 @@ func TestAPlanToGossipIsCarriedOut(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, p := fakeSetup(t, nil, "")
-				s.editObject("config", "  cloudProvider:", "  networking: {cni: {}}\n  cloudProvider:") // with kubenet, MU775 refuses the return
+				s.editObject("config", "  subnets:", "  networking:\n    cni: {}\n  subnets:") // with kubenet, MU775 refuses the return
 				before := s.remains(p)
 				s.givenUp(from.ask, from.after)
+				if from.after == plan.StepSetNone { // a new plan cannot tell that the sysctl is not the operator's, so it stays
+					key := store.Paths(s.name).Config()
+					before.Store[key] = strings.Replace(before.Store[key], "  topology:", "  sysctlParameters:\n    - "+kops.KeptSysctl+"\n  topology:", 1)
+				}
+
 				f := s.plan(cluster.Gossip)
 				if got := ids(f.Steps); got != from.want {
 					t.Errorf("plan %s, want %s", got, from.want)
