@@ -4,7 +4,7 @@ package e2e
 
 import "strings"
 
-// followKopsGuide migrates without Muster, by kOps's docs/gossip.md, for comparison with default-3. What the nodes
+// followKopsGuide migrates without Muster, by kOps's docs/gossip.md, for comparison with one-command-3. What the nodes
 // experience is reported and not judged.
 func followKopsGuide(c *cluster) {
 	c.measure("none", c.runKopsGuide)
