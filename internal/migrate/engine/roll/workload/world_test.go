@@ -214,6 +214,8 @@ func (w *world) setSpec(p *corev1.Pod, trait string) bool {
 		setTemplate(p, strings.Split(p.Name, "-")[0], "v2")
 	case "slow-to-stop":
 		p.Finalizers = []string{"example.com/slow"}
+	case "terminating":
+		p.DeletionTimestamp = new(metav1.NewTime(w.now))
 	case "gone":
 		w.removePod(idOf(p))
 	default:
