@@ -157,6 +157,74 @@ func TestACleanupNeedsOnlyTheAPIAndLeavesAReleasedPodAsItWas(t *testing.T) {
 	})
 }
 
+func TestAFailedCleanupSaysSoAndLeavesTheReleasedPodToTheNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, workloadtest.Workload{Name: "web", Fault: workloadtest.ImageNotFound})
+		name := b.apps.Pods("shop/web")[0].Name
+		w := b.watch()
+		b.drain(w, 20*time.Second)
+
+		b.apps.Forbid(func(r workloadtest.Request) bool { return r.Verb == "patch" })
+		_, err := w.CleanUp(t.Context(), Cleanup{Failed: w.Stop()})
+
+		if err == nil || !strings.Contains(err.Error(), name) || !strings.Contains(string(b.stored), `"released":["shop/`+name+`"]`) {
+			t.Fatalf("got %v and the ledger %s, want both to name pod %s", err, b.stored, name)
+		}
+
+		b.apps.Forbid(nil)
+		next := b.watch()
+		_, err = next.CleanUp(t.Context(), Cleanup{Failed: next.Stop()})
+
+		if released := b.apps.Released(); err != nil || len(released) > 0 {
+			t.Errorf("got %v and the released pods %v after the next cleanup, want neither", err, released)
+		}
+	})
+}
+
+func TestAReleasedPodIsDeletedWithItsDeployment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, workloadtest.Workload{Name: "web", Fault: workloadtest.ImageNotFound})
+		b.drain(b.watch(), 20*time.Second)
+		if released := b.apps.Released(); len(released) != 1 {
+			t.Fatalf("got the released pods %v, want one", released)
+		}
+
+		b.apps.Delete("shop/web")
+		time.Sleep(time.Minute)
+
+		if released := b.apps.Released(); len(released) > 0 {
+			t.Errorf("the pods %v have outlived their Deployment", released)
+		}
+	})
+}
+
+func TestAnInterruptedPutBackOpensTheNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// The controller is slow, so that the interruption comes while the node is closed.
+		b := newBench(t, workloadtest.Workload{Name: "db", Kind: workloadtest.StatefulSet, Fault: workloadtest.Crash, Lag: 20 * time.Second})
+		w := b.watch()
+		b.drain(w, 2*time.Minute)
+		stuck := w.seen.pods[idOf(&b.apps.Pods("shop/db")[0])]
+
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		ended := make(chan error, 1)
+		go func() { ended <- w.putBack(ctx, putBack{pods: []*observedPod{stuck}, avoid: []string{"new-1"}}) }()
+		synctest.Wait()
+		wasClosed := drain.IsClosed(b.server.Node("new-1"))
+
+		interrupt()
+		err := <-ended
+
+		if !wasClosed {
+			t.Fatalf("got %v, and new-1 was open before the interruption", err)
+		}
+		if isClosed := drain.IsClosed(b.server.Node("new-1")); err != nil || isClosed || w.ledger.NodesClosed {
+			t.Errorf("got %v and the ledger %s; new-1 is closed: %t", err, b.stored, isClosed)
+		}
+	})
+}
+
 func TestAPodThatHasBecomeReadyIsNotDeletedAgainstItsBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, workloadtest.Workload{Name: "web", Budget: &workloadtest.Budget{MinAvailable: 1}})
