@@ -158,6 +158,18 @@ func TestATrialRunsNothingGetsNoTrafficAndMountsNoClaim(t *testing.T) {
 	}
 }
 
+func TestATrialAttachesNoDiskAndCreatesNoClaim(t *testing.T) {
+	for _, source := range []string{"awsElasticBlockStore", "azureDisk", "cinder", "ephemeral", "gcePersistentDisk", "iscsi", "rbd"} {
+		next := parse[corev1.Pod](t, fmt.Sprintf(`{"spec": {"volumes": [{"name": "data", %q: {}}]}}`, source))
+
+		volumes := Trial(&next, "muster-trial-1", Place{}).Spec.Volumes
+
+		if len(volumes) != 1 || volumes[0].EmptyDir == nil || volumes[0].VolumeSource != (corev1.VolumeSource{EmptyDir: volumes[0].EmptyDir}) {
+			t.Errorf("%s: got %+v, want an empty directory in its place", source, volumes)
+		}
+	}
+}
+
 func TestATrialOnAnOldNodeAsksTheRegistry(t *testing.T) {
 	for _, place := range []Place{{}, {NotOn: "old-1"}} {
 		trial := Trial(nextDatabasePod(t, "db-1"), "muster-trial-1", place)
