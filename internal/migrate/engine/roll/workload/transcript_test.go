@@ -59,6 +59,7 @@ func TestTranscripts(t *testing.T) {
 			"ignore":  silent(func(words []string) { p.ignored = words }),
 			"deny":    silent(func(words []string) { p.denied[words[0]] = true }),
 			"refuse":  silent(func(words []string) { p.refusals[words[0]] = messages[words[1]] }),
+			"creates": silent(func(words []string) { p.timesOut = words[0] == "time-out" }),
 			"stop":    silent(func([]string) { p.stop() }),
 			"kill":    silent(func([]string) { p.kill() }),
 			"holdups": silent(func([]string) { p.showsHoldUps = true }),

@@ -118,6 +118,42 @@ func TestNothingChangesThatCouldNotBeStored(t *testing.T) {
 	})
 }
 
+func TestADrainLosesItsTurnWhenTheSuccessorIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, workloadtest.Workload{Name: "web"})
+		w, old := b.watch(), b.apps.Pods("shop/web")[0]
+		node := b.server.Node("old-1")
+		node.Spec.Unschedulable = true
+		b.server.PutNode(*node)
+
+		paced := w.BeginDrain("old-1")
+		defer paced.End()
+		paced.Announce([]corev1.Pod{old})
+		hasTurn := func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+
+			return paced.AwaitTurn(ctx, &old) == nil
+		}
+
+		for range 15 {
+			b.observe(w)
+		}
+		if !hasTurn() {
+			t.Fatalf("the pod may not be evicted although its successor is up:\n%s", b.apps.History("shop/web"))
+		}
+
+		if err := w.deletePod(t.Context(), w.ledger.Entries[0].Moves[0].Successor); err != nil {
+			t.Fatal(err)
+		}
+		_, err := b.observe(w)
+
+		if err != nil || hasTurn() {
+			t.Errorf("got %v, and the last ready pod may still be evicted:\n%s", err, b.apps.History("shop/web"))
+		}
+	})
+}
+
 func TestAResumedWatchKeepsTheNodeOfAnEvictedPod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, workloadtest.Workload{Name: "db", Kind: workloadtest.StatefulSet, Startup: 5 * time.Minute})

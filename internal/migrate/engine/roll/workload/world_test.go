@@ -35,6 +35,8 @@ type world struct {
 	namespace nextpod.Namespace
 	// denied has the verbs on pods that the user lacks.
 	denied map[string]bool
+	// timesOut is true while the API server creates no pod, and gives no verdict on it.
+	timesOut bool
 }
 
 func newWorld() *world {
@@ -349,6 +351,10 @@ func (w *world) apply(d decision, say func(format string, args ...any)) map[stri
 	for _, p := range d.newTrials {
 		if w.denied["create"] {
 			failures[idOf(p).key()] = denial("create")
+			continue
+		}
+		if w.timesOut {
+			failures[idOf(p).key()] = apierrors.NewTimeoutError("request did not complete within the allotted timeout", 0)
 			continue
 		}
 
