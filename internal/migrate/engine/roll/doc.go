@@ -27,6 +27,7 @@
 //
 //   - It replaces several groups at once, and starts the next replacement as soon as one ends.
 //   - It validates at each observation and after each of its changes, where kOps does every 30 s.
+//   - It tests a new worker's pod network while the worker's own pods start and settle.
 //   - It drains a working control-plane node during its deregistration delay, if only the API load balancer sends to it.
 //   - It remembers that a node is terminated while the Node still looks Ready, so it needs no sleep of 15 s.
 //   - It replaces some broken instances that would fail kOps's validation: a stopped one, an outdated one that was launched during

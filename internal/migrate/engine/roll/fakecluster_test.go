@@ -248,6 +248,7 @@ func (w *fakeCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 			i := m.Instance
 			if m.registered() && !w.otherAPI {
 				i.Node = &roll.Node{Name: m.ID, Problem: m.problem, Cordoned: m.cordonedBy != "", Draining: m.drained && m.cordonedBy != "", Tainted: m.tainted}
+				i.Node.AwaitsTest = m.problem == untested
 			}
 			if g.controlPlane && !w.launchesSuccessorFirst {
 				i.Target = &roll.Target{Registered: !m.outOfLB, APIServerReady: i.Node != nil, OnlyAPI: w.onlyAPITargets}

@@ -1,6 +1,7 @@
 package roll
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -40,6 +41,8 @@ type instanceHistory struct {
 	wasUnhealthy bool
 	healthySince time.Time
 	failingSince time.Time
+	// testedSince is since when it has lacked only the result of a test.
+	testedSince time.Time
 
 	// running is the action in progress; empty if there is none.
 	running verb
@@ -143,7 +146,12 @@ func (r *instanceHistory) updateHealthTimes(i Instance, now time.Time, o Options
 	case !i.isHealthy():
 		r.healthySince, r.wasUnhealthy = time.Time{}, true
 	case r.healthySince.IsZero():
-		r.healthySince = now
+		r.healthySince = cmp.Or(r.testedSince, now)
+	}
+
+	r.testedSince = cmp.Or(r.testedSince, now)
+	if i.Node == nil || !i.Node.AwaitsTest {
+		r.testedSince = time.Time{}
 	}
 
 	switch {

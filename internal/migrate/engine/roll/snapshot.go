@@ -101,6 +101,8 @@ type Node struct {
 	Name string
 	// Problem says why the node fails validation, such as "is not Ready"; empty if it passes.
 	Problem string
+	// AwaitsTest is true if that is only a test which has no result yet. The time that the test takes counts towards [Options.MinReady].
+	AwaitsTest bool
 	// Restarting is true if a [Rollout] that advances is restarting one of its pods, and the cluster reports no trouble with that pod.
 	Restarting bool
 	// Interrupted is true while a worker is about to end without the roll, as after a Spot Instance's interruption notice.

@@ -20,6 +20,9 @@ var (
 	errDenied = errors.New("elasticloadbalancing:DeregisterTargets is denied")
 )
 
+// untested is the problem of a node whose test has no result yet.
+const untested = "has no pod that another node has reached"
+
 // startingClusters are what the transcripts begin with. The control plane is i-01 to i-03, and the workers follow. Files named kops-* check what
 // kops rolling-update does too; see the package's documentation.
 var startingClusters = map[string]struct {
@@ -100,6 +103,12 @@ var startingClusters = map[string]struct {
 				m.joins = time.Now().Add(14 * time.Minute)
 			}
 		}
+	}},
+	"settles-during-its-test": {surge, []int{2}, func(w *fakeCluster) {
+		w.launch = func(m *machine) { m.problem = untested }
+		w.at(3*time.Minute+31*time.Second, "i-06 passes its test", func() { w.machine("i-06").problem = "" })
+		w.at(9*time.Minute+time.Second, "the CNI pod of i-07 crashes", func() { w.machine("i-07").problem = cniCrash })
+		w.at(9*time.Minute+31*time.Second, "it recovers, and i-07 passes its test", func() { w.machine("i-07").problem = "" })
 	}},
 	"slow-observations": {surge, []int{2}, func(w *fakeCluster) { w.observeTime = 4 * time.Second }},
 	"limit-changes": {surge, []int{6}, func(w *fakeCluster) {

@@ -85,7 +85,7 @@ func (c *checker) amend(ctx context.Context, w step.Snapshot, _ plan.Planned, s 
 	var pending []untested
 	for _, g := range s.Groups {
 		for _, i := range g.Instances {
-			if !g.ControlPlane && isWorkingNewNode(i) && !c.exempt[i.ID] && !c.passed[i.ID] {
+			if !g.ControlPlane && isNewNode(i) && !c.exempt[i.ID] && !c.passed[i.ID] {
 				pending = append(pending, untested{g.Name, i})
 			}
 		}
@@ -102,9 +102,9 @@ type untested struct {
 	roll.Instance
 }
 
-func isWorkingNewNode(i roll.Instance) bool {
-	return !i.Outdated && !i.Stopped && i.Node != nil && i.Node.Problem == ""
-}
+func isNewNode(i roll.Instance) bool { return !i.Outdated && !i.Stopped && i.Node != nil }
+
+func isWorkingNewNode(i roll.Instance) bool { return isNewNode(i) && i.Node.Problem == "" }
 
 // testedEarlier returns the up-to-date workers that a roll finds when it begins, apart from the newest: a process that has stopped may
 // not have tested one in each group, or one for each instance that it had detached.

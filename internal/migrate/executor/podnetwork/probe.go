@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/probepod"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
 const (
@@ -34,16 +35,20 @@ const (
 // A host is a Node with a pause image that it has.
 type host struct{ name, image string }
 
-// testAll advances the test of each worker, and sets the problem of those that have not passed.
+// testAll advances the test of each worker that is Ready, even while its critical pods are starting. It sets the problem of those that
+// have not passed, and have no other.
 func (c *checker) testAll(ctx context.Context, w step.Snapshot, s roll.Snapshot, workers []untested) error {
 	nodes, err := c.env.ListNodes(ctx)
 	if err != nil {
 		return err
 	}
-	hostOf := func(group string, i roll.Instance) host {
+
+	nodeOf := func(i roll.Instance) *corev1.Node {
 		_, instance, _ := w.Instance(i.ID)
-		return host{i.Node.Name, w.PauseImage(group, cmp.Or(nodes.ForInstance(instance), &corev1.Node{}))}
+		return cmp.Or(nodes.ForInstance(instance), &corev1.Node{})
 	}
+	hostOf := func(group string, i roll.Instance) host { return host{i.Node.Name, w.PauseImage(group, nodeOf(i))} }
+
 	var sources []host
 	for _, g := range s.Groups {
 		for _, i := range g.Instances {
@@ -52,17 +57,27 @@ func (c *checker) testAll(ctx context.Context, w step.Snapshot, s roll.Snapshot,
 			}
 		}
 	}
+
 	for _, worker := range workers {
+		isHealthy := worker.Node.Problem == ""
+		if !isHealthy && health.NodeProblem(nodeOf(worker.Instance)) != "" {
+			continue
+		}
+
 		why := "no control-plane node is healthy"
 		if len(sources) > 0 {
 			if why, err = c.test(ctx, sources, hostOf(worker.group, worker.Instance)); err != nil {
 				why = humanize.Line(err.Error())
 			}
 		}
-		if c.passed[worker.ID] = why == ""; why != "" {
+
+		c.passed[worker.ID] = why == ""
+		if why != "" && isHealthy {
 			worker.Node.Problem = "has no pod that another node has reached: " + why
+			worker.Node.AwaitsTest = c.unreached[worker.Node.Name] == ""
 		}
 	}
+
 	return ctx.Err()
 }
 
