@@ -40,7 +40,7 @@ func (a *ownersAPI) IsAllowed(_ context.Context, r kube.Access) (bool, error) {
 	return !slices.Contains(a.forbidden, strings.TrimSpace(r.Verb+" "+r.Resource+" "+r.Subresource)), nil
 }
 
-func (a *ownersAPI) Admit(context.Context, *corev1.Pod) (nextpod.Admission, error) {
+func (a *ownersAPI) Admit(context.Context, *corev1.Pod, string) (nextpod.Admission, error) {
 	if a.admit == nil {
 		return nextpod.Admission{}, nil
 	}

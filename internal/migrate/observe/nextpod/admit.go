@@ -3,13 +3,13 @@ package nextpod
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -27,9 +27,13 @@ type Admission struct {
 	Unsupported error
 }
 
-// Admit asks whether a pod could be created today. It fails only if the API server gives no answer.
-func (r *Reader) Admit(ctx context.Context, p *corev1.Pod) (Admission, error) {
+// Admit asks whether a pod could be created today, in place of the pod with the name predecessor. That is empty for a CronJob. It fails
+// only if the API server gives no answer.
+func (r *Reader) Admit(ctx context.Context, p *corev1.Pod, predecessor string) (Admission, error) {
 	admission, err := r.dryRunAsCreator(ctx, p)
+	if err == nil && IsFullQuota(admission.Refusal) {
+		admission, err = r.judgeFullQuota(ctx, admission.Refusal, p.Namespace, predecessor)
+	}
 	if err != nil {
 		return Admission{}, err
 	}
@@ -41,6 +45,9 @@ func (r *Reader) Admit(ctx context.Context, p *corev1.Pod) (Admission, error) {
 	for _, object := range objectsOf(p) {
 		err := r.find(ctx, p.Namespace, object)
 		switch {
+		case errors.Is(err, ErrClaimIsDeleted):
+			admission.Refusal = fmt.Sprintf("persistentvolumeclaim %q %v", object.name, err)
+			return admission, nil
 		case apierrors.IsNotFound(err):
 			admission.Refusal = err.Error()
 			return admission, nil
@@ -106,8 +113,6 @@ func (r *Reader) dryRun(ctx context.Context, p *corev1.Pod, user string) (Admiss
 		return Admission{Denied: err}, nil
 	case refusesDryRuns.MatchString(err.Error()), isMutatedTwice(p, err):
 		return Admission{Unsupported: err}, nil
-	case IsFullQuota(err.Error()):
-		return Admission{QuotaIsFull: true}, nil
 	case strings.Contains(err.Error(), "failed calling webhook"):
 		return Admission{Refusal: err.Error(), Temporary: true}, nil
 	case IsRefusal(err):
@@ -130,36 +135,4 @@ func isMutatedTwice(p *corev1.Pod, err error) bool {
 func IsRefusal(err error) bool {
 	isByWebhook := err != nil && strings.Contains(err.Error(), "denied the request") // with any status code that the webhook likes
 	return isByWebhook || apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
-}
-
-// quotaRefusal matches the message of k8s.io/apiserver, pkg/admission/plugin/resourcequota/controller.go.
-var quotaRefusal = regexp.MustCompile(`exceeded quota: .*, used: (\S+), limited: (\S+)`)
-
-// IsFullQuota reports whether a message refuses a pod only because of a quota, which would have room without a pod like it. A quota that
-// has been lowered below what is used has none even then.
-func IsFullQuota(message string) bool {
-	match := quotaRefusal.FindStringSubmatch(message)
-	if match == nil {
-		return false
-	}
-
-	limits := parseQuantities(match[2])
-	for name, used := range parseQuantities(match[1]) {
-		if used.Cmp(limits[name]) > 0 {
-			return false
-		}
-	}
-
-	return true
-}
-
-// parseQuantities reads a list such as "limits.cpu=2,pods=10".
-func parseQuantities(text string) map[string]resource.Quantity {
-	all := map[string]resource.Quantity{}
-	for item := range strings.SplitSeq(text, ",") {
-		name, value, _ := strings.Cut(item, "=")
-		all[name], _ = resource.ParseQuantity(value) // the API server has printed it
-	}
-
-	return all
 }

@@ -67,6 +67,7 @@ func TestAStrategyIsRoundedAsARolloutDoes(t *testing.T) {
 		`"replicas": 10, ` + percent:                      {3, 2},
 		`"replicas": 3, "strategy": {"type": "Recreate"}`: {0, 0},
 		`"replicas": 3, "strategy": {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": "10%"}}`: {0, 1},
+		`"replicas": 1, "template": {"spec": {"nodeName": "old-1"}}, ` + percent:                 {0, 0},
 	} {
 		if got := ownerOf(t, "apps/v1", "Deployment", `{"spec": {`+spec+`}}`).Strategy; got != want {
 			t.Errorf("%s: got %+v, want %+v", spec, got, want)
@@ -183,6 +184,7 @@ func TestATrialOnAnOldNodeAsksTheRegistry(t *testing.T) {
 func TestOnlyARefusalThatOutlastsThePredecessorCounts(t *testing.T) {
 	const (
 		quota  = `pods "db-1" is forbidden: exceeded quota: compute, requested: pods=1,requests.cpu=1, used: pods=2,requests.cpu=%s, limited: pods=2,requests.cpu=2`
+		pod    = `{"spec": {"containers": [{"resources": {"requests": {"cpu": "400m"}}}, {"resources": {"requests": {"cpu": %q}}}]}}`
 		policy = `admission webhook "policy.example.com" denied the request: people may not create pods`
 		noRole = `serviceaccounts "statefulset-controller" is forbidden: User "ada" cannot impersonate resource "serviceaccounts"`
 	)
@@ -192,10 +194,15 @@ func TestOnlyARefusalThatOutlastsThePredecessorCounts(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		create, createAsController, secret status
-		refusal                            string
+		// claim and predecessor are objects.
+		claim, predecessor string
+		refusal            string
 	}{
 		"the name is taken":           {create: status{409, "AlreadyExists", `pods "db-1" already exists`}},
-		"a full quota":                {create: status{403, "Forbidden", fmt.Sprintf(quota, "2")}},
+		"a full quota":                {create: status{403, "Forbidden", fmt.Sprintf(quota, "2")}, predecessor: fmt.Sprintf(pod, "600m")},
+		"a pod that has grown":        {create: status{403, "Forbidden", fmt.Sprintf(quota, "2")}, predecessor: fmt.Sprintf(pod, "500m"), refusal: "exceeded quota"},
+		"a pod that has grown a bit":  {create: status{403, "Forbidden", fmt.Sprintf(quota, "1900m")}, predecessor: fmt.Sprintf(pod, "500m")},
+		"a claim is being deleted":    {claim: `{"metadata": {"deletionTimestamp": "2026-03-01T09:00:00Z"}}`, refusal: `"data-db-1" is being deleted`},
 		"a quota that was lowered":    {create: status{403, "Forbidden", fmt.Sprintf(quota, "2500m")}, refusal: "exceeded quota"},
 		"no dry runs":                 {create: status{400, "BadRequest", `admission webhook "x" does not support dry run`}},
 		"no permission":               {create: status{403, "Forbidden", `pods is forbidden: User "ada" cannot create resource "pods"`}},
@@ -208,10 +215,18 @@ func TestOnlyARefusalThatOutlastsThePredecessorCounts(t *testing.T) {
 		"no permission for Secrets":   {secret: status{403, "Forbidden", `secrets "tls" is forbidden: User "ada" cannot get resource "secrets"`}},
 	} {
 		api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+
 			var answer status
 			switch {
 			case r.Method == http.MethodPost && r.URL.Query().Get("dryRun") != "All":
 				t.Errorf("%s: %s is no dry run", name, r.URL)
+			case path.Base(r.URL.Path) == "data-db-1":
+				fmt.Fprint(w, cmp.Or(test.claim, "{}"))
+				return
+			case path.Base(r.URL.Path) == "db-1":
+				fmt.Fprint(w, test.predecessor)
+				return
 			case r.Method == http.MethodGet && (r.URL.Query().Get("includeObject") != "None" || !strings.Contains(r.Header.Get("Accept"), "as=Table")):
 				t.Errorf("%s: %s asks for the values of an object", name, r.URL)
 			case r.Header.Get("Impersonate-User") == "system:serviceaccount:kube-system:statefulset-controller":
@@ -222,7 +237,6 @@ func TestOnlyARefusalThatOutlastsThePredecessorCounts(t *testing.T) {
 				answer = test.secret
 			}
 
-			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(max(answer.code, http.StatusOK))
 			fmt.Fprintf(w, `{"apiVersion": "v1", "kind": "Status", "status": "Failure", "code": %d, "reason": %q, "message": %q}`, answer.code, answer.reason, answer.message)
 		}))
@@ -231,11 +245,37 @@ func TestOnlyARefusalThatOutlastsThePredecessorCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		got, err := NewReader(client).Admit(t.Context(), nextDatabasePod(t, "db-1"))
+		got, err := NewReader(client).Admit(t.Context(), nextDatabasePod(t, "db-1"), "db-1")
 		api.Close()
 
 		if err != nil || !strings.Contains(got.Refusal, test.refusal) || (got.Refusal == "") != (test.refusal == "") {
 			t.Errorf("%s: got %+v and %v, want the refusal %q", name, got, err, test.refusal)
+		}
+	}
+}
+
+// An operator's pods keep the API version in which they were created, which a later release of the operator may no longer serve.
+func TestOnlyAnOwnerThatIsNotFoundItselfIsGone(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/apis/db.example.com/v1", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"resources": [{"name": "databases", "kind": "Database", "namespaced": true}]}`)
+	})
+	api := httptest.NewServer(mux)
+	defer api.Close()
+
+	client, err := typed.New(&rest.Config{Host: api.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for version, isGone := range map[string]bool{"v1": true, "v1beta1": false} {
+		ref := health.Ref{APIVersion: "db.example.com/" + version, Kind: "Database", Namespace: "shop", Name: "db"}
+
+		owner, err := NewReader(client).Owner(t.Context(), ref)
+
+		if err != nil || owner.Gone != isGone || owner.HasReplicas != isGone {
+			t.Errorf("%s: got %+v and %v, want gone: %t", version, owner, err, isGone)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package nextpod
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,12 +18,28 @@ const (
 	claims     = "persistentvolumeclaims"
 )
 
-// find returns an error unless an object exists. It asks for a table without the object, so the answer has none of its values.
-func (r *Reader) find(ctx context.Context, namespace string, object namedObject) error {
-	request := r.get("/api/v1/namespaces", namespace, object.resource, object.name).
-		SetHeader("Accept", "application/json;as=Table;g=meta.k8s.io;v=v1").Param("includeObject", string(metav1.IncludeNone))
+// ErrClaimIsDeleted ends the refusal of a pod whose claim somebody has deleted. Kubernetes keeps such a claim only while a pod uses it.
+var ErrClaimIsDeleted = errors.New("is being deleted, and its data may be lost as soon as no pod uses it")
 
-	return decode(ctx, request, &struct{}{})
+// find returns an error unless an object exists, and will outlast the pod that uses it now.
+func (r *Reader) find(ctx context.Context, namespace string, object namedObject) error {
+	request := r.get("/api/v1/namespaces", namespace, object.resource, object.name)
+
+	// A table without the object has none of its values.
+	if object.resource != claims {
+		request.SetHeader("Accept", "application/json;as=Table;g=meta.k8s.io;v=v1").Param("includeObject", string(metav1.IncludeNone))
+		return decode(ctx, request, &struct{}{})
+	}
+
+	var claim metav1.PartialObjectMetadata
+	if err := decode(ctx, request, &claim); err != nil {
+		return err
+	}
+	if claim.DeletionTimestamp != nil {
+		return ErrClaimIsDeleted
+	}
+
+	return nil
 }
 
 // objectsOf returns the objects without which a pod does not start. A missing pull secret is no such object: the kubelet tries without it.

@@ -94,7 +94,9 @@ func (r *Reader) Owner(ctx context.Context, ref health.Ref) (Owner, error) {
 	}
 
 	switch {
-	case apierrors.IsNotFound(err), errors.Is(err, errUnknownKind):
+	case errors.Is(err, errUnknownKind): // it may live on under another API version
+		return Owner{Ref: ref}, nil
+	case apierrors.IsNotFound(err):
 		return Owner{Ref: ref, Gone: true, HasReplicas: true}, nil
 	case err != nil:
 		return Owner{}, fmt.Errorf("read %s: %w", ref, err)
@@ -165,6 +167,9 @@ func (o Object) AsOwner(ref health.Ref) Owner {
 	if ref.Is("Deployment") {
 		owner.Strategy = resolveStrategy(o.Spec.Strategy, owner.Wanted)
 		owner.MinReady = time.Duration(o.Spec.MinReadySeconds) * time.Second
+		if owner.template != nil && owner.template.Spec.NodeName != "" { // a successor would start on the same node
+			owner.Strategy.MaxSurge = 0
+		}
 	}
 	if ref.Is("StatefulSet") {
 		owner.InOrder = o.Spec.PodManagementPolicy != appsv1.ParallelPodManagement

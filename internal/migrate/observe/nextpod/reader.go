@@ -47,7 +47,7 @@ var builtInResources = map[string]string{
 	"v1 ReplicationController": "replicationcontrollers",
 }
 
-// errUnknownKind reports that the API server has no resource for the kind of an owner.
+// errUnknownKind reports that the API server has no resource for the kind of an owner, in the version that its pod names.
 var errUnknownKind = errors.New("the API server does not know that kind")
 
 // locate returns the path of an owner, and whether it is a custom resource that has the subresource scale.
@@ -61,7 +61,7 @@ func (r *Reader) locate(ctx context.Context, owner health.Ref) (object string, h
 	}
 
 	resources, err := r.discover(ctx, group)
-	if err != nil {
+	if err != nil && !apierrors.IsNotFound(err) {
 		return "", false, err
 	}
 

@@ -37,7 +37,7 @@ type API interface {
 	observe.API
 	IsAllowed(context.Context, kube.Access) (bool, error)
 
-	Admit(context.Context, *corev1.Pod) (nextpod.Admission, error)
+	Admit(ctx context.Context, p *corev1.Pod, predecessor string) (nextpod.Admission, error)
 	CronJobs(context.Context) ([]nextpod.CronJob, error)
 	Namespace(ctx context.Context, name string) (nextpod.Namespace, error)
 	Owner(context.Context, health.Ref) (nextpod.Owner, error)

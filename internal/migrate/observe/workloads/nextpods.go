@@ -141,13 +141,13 @@ func (a *answer) ask(ctx context.Context, api API, mayCreate bool) (err error) {
 	}
 
 	next := a.owner.NextPod(a.working)
-	a.admission, err = api.Admit(ctx, next)
+	a.admission, err = api.Admit(ctx, next, a.working.Name)
 	if err == nil && a.admission.Temporary {
 		select {
 		case <-ctx.Done():
 		case <-time.After(webhookPause):
 		}
-		a.admission, err = api.Admit(ctx, next)
+		a.admission, err = api.Admit(ctx, next, a.working.Name)
 	}
 
 	return errors.Join(err, a.admission.Denied, a.admission.Unsupported)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -96,7 +95,7 @@ func (w *Watch) read(ctx context.Context, r read) (f fact) {
 	case readAdmission:
 		f.next, f.err = w.nextPod(ctx, r.about, r.pod)
 		if f.next != nil {
-			f.admission, f.err = w.reader.Admit(ctx, f.next)
+			f.admission, f.err = w.reader.Admit(ctx, f.next, r.pod)
 		}
 	}
 
@@ -174,7 +173,7 @@ func (w *Watch) release(ctx context.Context, r release) error {
 	owners := []metav1.OwnerReference{r.deployment}
 	var replicaSet []byte
 	for _, ref := range r.pod.references {
-		if ref.Controller != nil && *ref.Controller {
+		if isController(ref) {
 			replicaSet, _ = json.Marshal(ref) // cannot fail
 		} else {
 			owners = append(owners, ref)
@@ -188,16 +187,22 @@ func (w *Watch) release(ctx context.Context, r release) error {
 	})
 }
 
+func isController(ref metav1.OwnerReference) bool { return ref.Controller != nil && *ref.Controller }
+
 // reclaim makes a released pod what it was.
 func (w *Watch) reclaim(ctx context.Context, r reclamation) error {
 	if r.successor != (podID{}) {
 		_ = w.removePod(ctx, r.successor) // otherwise the ReplicaSet chooses
 	}
 
-	isDeployment := func(ref metav1.OwnerReference) bool {
-		return ref.Kind == r.pod.workload.Kind && ref.Name == r.pod.workload.Name
+	// A pod can have only one controller, and another may have adopted it meanwhile.
+	owners := []metav1.OwnerReference{*r.pod.releasedFrom}
+	for _, ref := range r.pod.references {
+		isDeployment := ref.Kind == r.pod.workload.Kind && ref.Name == r.pod.workload.Name
+		if !isDeployment && !isController(ref) {
+			owners = append(owners, ref)
+		}
 	}
-	owners := slices.DeleteFunc(append([]metav1.OwnerReference{*r.pod.releasedFrom}, r.pod.references...), isDeployment)
 
 	return w.patchPod(ctx, r.pod.podID, map[string]any{
 		"labels":          map[string]any{appsv1.DefaultDeploymentUniqueLabelKey: r.pod.labels[health.LabelReleased], health.LabelReleased: nil},
