@@ -10,6 +10,8 @@ type canary struct {
 	Replaces podID     `json:"replaces"`
 	Node     string    `json:"node"`
 	Until    time.Time `json:"until"`
+	// Restarts are those that it had when it was first up.
+	Restarts int `json:"restarts,omitempty"`
 }
 
 const (
@@ -30,7 +32,7 @@ func (f *follower) noteArrival(m *move) {
 		return
 	}
 
-	f.Canary = &canary{Pod: s.podID, Replaces: m.Pod, Node: m.Node, Until: f.now.Add(probation)}
+	f.Canary = &canary{Pod: s.podID, Replaces: m.Pod, Node: m.Node, Until: f.now.Add(probation), Restarts: s.restarts}
 	f.HadCanary = true
 }
 
@@ -50,12 +52,15 @@ func (d *decider) reviewCanary(e *entry) {
 		e.Canary = nil
 		return
 	}
-	if p.up || p.restarts == 0 {
+	if p.up || p.restarts == e.Canary.Restarts {
 		return
 	}
 
 	known := e.Known
 	e.Known = newPodSet(d.byWorkload[e.Workload], func(other *observedPod) bool { return other != p && known.has(other) })
 	e.Level = max(e.Level, d.tally(e).up+1)
-	e.Moves = append(e.Moves, &move{Pod: e.Canary.Replaces, Owner: p.owner, Node: e.Canary.Node, State: starting, Entered: d.now})
+
+	m := &move{Pod: e.Canary.Replaces, Owner: p.owner, Node: e.Canary.Node, State: starting, Entered: d.now}
+	m.RestartsExcused = e.Canary.Restarts
+	e.Moves = append(e.Moves, m)
 }

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -8,7 +9,7 @@ import (
 )
 
 // judgeDaemonSets reports the DaemonSets that work on an old node of a pool, and on none of its new ones. No drain evicts their pods, but
-// each termination would take one away for good. The critical ones are a part of the nodes' validation.
+// each termination would take one away for good.
 func (d *decider) judgeDaemonSets() {
 	before := d.ledger.DaemonSets
 	d.ledger.DaemonSets = map[string]clock{}
@@ -20,7 +21,7 @@ func (d *decider) judgeDaemonSets() {
 
 		pools := map[string][]*observedPod{}
 		for _, p := range d.byWorkload[workload] {
-			if n := d.nodes[p.node]; n.healthy && p.live && !p.critical {
+			if n := d.nodes[p.node]; n.healthy && p.live {
 				pools[n.pool] = append(pools[n.pool], p)
 			}
 		}
@@ -38,30 +39,47 @@ func (d *decider) judgeDaemonSets() {
 // judgeDaemonSet compares a DaemonSet's pods on the old and the new nodes of a pool, and reports whether it keeps the old ones.
 func (d *decider) judgeDaemonSet(workload health.Ref, pods []*observedPod, c *clock) bool {
 	var working []string
-	var worst *observedPod
+	var worst, leaving *observedPod
 	for _, p := range pods {
 		n := d.nodes[p.node]
 		switch {
-		case n.new && p.up:
+		case n.new && (p.up || p.critical): // a critical pod is a part of its node's validation
 			return false
 		case n.new && (worst == nil || p.trouble.kind > worst.trouble.kind):
 			worst = p
 		case n.old && (p.up || d.hasLapsed(p)):
 			working = append(working, p.node)
+			if n.draining {
+				leaving = p
+			}
 		}
 	}
-	if worst == nil || len(working) == 0 {
+
+	witness := cmp.Or(worst, leaving)
+	if witness == nil || len(working) == 0 {
 		return false
 	}
 
-	if d.Ignores(workload, worst.Name) {
-		if worst.trouble.kind != noTrouble {
+	// Without a pod on a new node, only the API server can tell whether the DaemonSet cannot create one, or need not.
+	var h hindrance
+	e, isAdmitted := &entry{Workload: workload}, false
+	if worst != nil {
+		h = d.whyNotUp(e, worst, "pod "+worst.Name)
+	} else {
+		h, isAdmitted = d.admit(e, workload, leaving.Name)
+	}
+	if isAdmitted {
+		return false
+	}
+
+	if d.Ignores(workload, witness.Name) {
+		if h.trouble.kind != noTrouble {
 			d.giveUp(workload, ignoredByOperator)
 		}
 		return false
 	}
 
-	r := d.judge(c, d.whyNotUp(&entry{Workload: workload}, worst, "pod "+worst.Name))
+	r := d.judge(c, h)
 	r.keeps = working
 	d.reports[workload] = append(d.reports[workload], r)
 

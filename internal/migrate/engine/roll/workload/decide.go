@@ -191,7 +191,8 @@ func (d *decider) noteWorkload(workload health.Ref) {
 
 	e.HasStandbys = e.HasStandbys && unready > 0
 	for _, p := range d.byWorkload[workload] {
-		if ownersOfReady[p.owner] && d.standsBy(p) {
+		mayFailOnNewNode := d.nodes[p.node].new && !p.created.Before(d.ledger.Began)
+		if ownersOfReady[p.owner] && d.standsBy(p) && !mayFailOnNewNode {
 			e.HasStandbys = true
 		}
 	}

@@ -106,8 +106,18 @@ func (d *decider) followOldPod(e *entry, m *move) bool {
 // isBeyondHelp reports whether a pod's node is broken, so that keeping the pod there would gain nothing. A rollback never waits with the
 // repair of the control plane.
 func (d *decider) isBeyondHelp(p *observedPod) bool {
-	n := d.nodes[p.node]
-	return !n.healthy && (!p.ready || d.Rollback && n.pool == controlPlane)
+	n, nodeExists := d.nodes[p.node]
+	switch {
+	case n.healthy:
+		return false
+	case d.Rollback:
+		return !p.ready || n.pool == controlPlane
+	}
+
+	// The pods of a kubelet that has missed the API for a minute are not ready either, although they run.
+	mayRecover := nodeExists && !d.isLost(p.node) && d.hasLapsed(p) && d.now.Sub(p.readyChanged) < doubtful
+
+	return !p.ready && !mayRecover
 }
 
 // noteRebounds finds the successors that serve on a drained node. A pod that tolerates a cordon may be scheduled there, which the scheduler
@@ -227,7 +237,7 @@ func (f *follower) updateStates() {
 		case s == nil && isTerminating:
 			next = terminating
 		case s == nil && !f.isStillWanted(m, expected):
-			f.done[m] = true
+			f.endWithoutSuccessor(m)
 		case s == nil && lacksNodes:
 			next = nodeless
 		case s == nil:
@@ -248,6 +258,20 @@ func (f *follower) updateStates() {
 			m.enter(next, f.now)
 		}
 	}
+}
+
+// endWithoutSuccessor ends a move whose owner has been scaled down. A ReplicaSet does not see a released pod, and so may have kept a broken
+// one in its place. The released pod then goes back, and the ReplicaSet chooses again.
+func (f *follower) endWithoutSuccessor(m *move) {
+	if m.State == released || m.State == replaced {
+		deployment, _ := f.ownerFact(f.Workload, current)
+		if f.tally(f.entry).up < min(f.Level, deployment.owner.Wanted) {
+			m.enter(reclaimed, f.now)
+			return
+		}
+	}
+
+	f.done[m] = true
 }
 
 // hasArrived reports whether a successor does what its predecessor did.

@@ -85,7 +85,8 @@ func (d *decider) judge(c *clock, h hindrance) report {
 	case t.kind == crashing && h.excused:
 		c.RestartsExcused = h.pod.restarts
 	case t.kind == crashing: // a Job has a limit of its own, after which it is finished
-		r.lasting = !h.pod.runsOnce && h.pod.restarts >= max(lastingRestarts, c.RestartsExcused+crashingRestarts)
+		mayHaveRecovered := h.pod.ready
+		r.lasting = !h.pod.runsOnce && !mayHaveRecovered && h.pod.restarts >= max(lastingRestarts, c.RestartsExcused+crashingRestarts)
 	case t.patience > 0 && !c.TroubleSince.IsZero():
 		r.lasting = d.now.Sub(c.TroubleSince) >= t.patience
 	}
@@ -406,5 +407,10 @@ func (d *decider) refusal(e *entry, a nextpod.Admission) hindrance {
 		t.patience = definite
 	}
 
-	return hindrance{reason: "a new pod " + t.text, trouble: t, excused: a.Temporary && d.othersAreReturning(e)}
+	h := hindrance{reason: "a new pod " + t.text, trouble: t, excused: a.Temporary && d.othersAreReturning(e)}
+	if strings.HasSuffix(a.Refusal, nextpod.ErrClaimIsDeleted.Error()) {
+		h.advice = "If you need the data, set the reclaim policy of the claim's PersistentVolume to Retain, and bind a new claim to it."
+	}
+
+	return h
 }

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
@@ -66,6 +67,8 @@ type node struct {
 	cordoned, draining bool
 	// detached is true if its replacement is launched before its termination.
 	detached bool
+	// hasSpare is true if a working node waits outside its group to take an old node's place, as an original worker does in a rollback.
+	hasSpare bool
 	// interrupted is true if it is about to end without the roll.
 	interrupted bool
 }
@@ -74,7 +77,7 @@ type node struct {
 const controlPlane = "(control plane)"
 
 // isReplacedLater reports whether the node's replacement is launched only after its termination.
-func (n node) isReplacedLater() bool { return n.old && !n.detached }
+func (n node) isReplacedLater() bool { return n.old && !n.detached && !n.hasSpare }
 
 type observedPod struct {
 	Pod
@@ -136,6 +139,9 @@ func (o *observation) addNodes(c Rules, g roll.Group) {
 	staysForNow := g.ControlPlane && !c.ControlPlane
 	o.booting = o.booting || g.MissingCount() > 0
 
+	isSpare := func(i roll.Instance) bool { return !i.Outdated && i.Detached && i.Node != nil && i.Node.Problem == "" }
+	hasSpare := slices.ContainsFunc(g.Instances, isSpare)
+
 	for _, i := range g.Instances {
 		healthy := i.Node != nil && i.Node.Problem == ""
 		isRecent := i.Launched.IsZero() || o.now.Sub(i.Launched) < c.JoinTimeout
@@ -151,7 +157,7 @@ func (o *observation) addNodes(c Rules, g roll.Group) {
 		if i.Node != nil {
 			o.nodes[i.Node.Name] = node{
 				pool: pool, old: i.Outdated, new: !i.Outdated && !staysForNow, healthy: healthy,
-				cordoned: i.Node.Cordoned, draining: i.Node.Draining, detached: i.Detached, interrupted: i.Node.Interrupted,
+				cordoned: i.Node.Cordoned, draining: i.Node.Draining, detached: i.Detached, hasSpare: hasSpare, interrupted: i.Node.Interrupted,
 			}
 		}
 	}

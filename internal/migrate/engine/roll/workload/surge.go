@@ -70,7 +70,7 @@ func (d *decider) judgeSurge(e *entry, m *move) {
 		d.hold(e, m, d.unlessRejected(e, m, h))
 
 	case s.trouble.kind == unschedulable:
-		d.awaitRoom(e, m, s)
+		d.awaitRoom(e, m, p, s)
 
 	case s.node == m.Node && !d.draining[m.Node] && !d.nodes[m.Node].draining:
 		d.giveUpSurge(m)
@@ -117,20 +117,30 @@ func (d *decider) giveUpSurge(m *move) {
 // up to 10 s.
 const roomGrace = 20 * time.Second
 
-// awaitRoom waits briefly for a successor that fits on no node. Its predecessor may hold the only room, the host port or the place that its
+// awaitRoom waits briefly for a successor that fits on no node. Its predecessor p may hold the only room, the host port or the place that its
 // anti-affinity allows. If something else is wrong, the trial finds that.
-func (d *decider) awaitRoom(e *entry, m *move, s *observedPod) {
+func (d *decider) awaitRoom(e *entry, m *move, p, s *observedPod) {
 	if d.awaitsRoom(m.Node) && !d.stopping {
 		d.hold(e, m, d.lackOfRoom(m.Node))
 		return
 	}
 
-	if d.nodes[m.Node].isReplacedLater() || d.now.Sub(s.firstSeen) >= roomGrace {
+	// An eviction would free room only on a cordoned node, whose replacement is there already. A workload that has never had room for all
+	// its pods does not need that room.
+	n, t := d.nodes[m.Node], s.trouble
+	lacksOnlyRoom := t.byRoom && !t.bySpread && !t.byAntiAffinity
+	freesNoRoom := n.draining && !n.isReplacedLater() && !p.toleratesCordon
+	if lacksOnlyRoom && freesNoRoom && e.Capacity == 0 {
+		d.hold(e, m, hindrance{reason: "its new pod " + t.text, trouble: t, pod: s, excused: d.booting})
+		return
+	}
+
+	if n.isReplacedLater() || d.now.Sub(s.firstSeen) >= roomGrace {
 		d.giveUpSurge(m)
 		return
 	}
 
-	d.hold(e, m, hindrance{reason: "its new pod " + s.trouble.text, pod: s})
+	d.hold(e, m, hindrance{reason: "its new pod " + t.text, pod: s})
 }
 
 // awaitSuccessor waits for a successor that has a node.

@@ -77,6 +77,9 @@ func (d *decider) admit(e *entry, owner health.Ref, pod string) (hindrance, bool
 		return unanswered(f), false
 	case f.admission.Refusal != "":
 		return d.refusal(e, f.admission), false
+	case f.next != nil && d.nodes[f.next.Spec.NodeName].old:
+		t := refusedWith("can run only on node "+f.next.Spec.NodeName+", which is being replaced", definite)
+		return hindrance{reason: "a new pod " + t.text, trouble: t, advice: "Remove nodeName from the pod template."}, false
 	case f.isDenied():
 		d.noteDenial("whether new nodes can start the next pods of workloads", "get their owners")
 	}

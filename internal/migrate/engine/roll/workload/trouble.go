@@ -23,7 +23,7 @@ type trouble struct {
 	patience time.Duration
 
 	// These say more about the cause. They are taken from the whole message, of which text may have only the ends.
-	byPull, byRoom, bySpread, byWebhook, byFullQuota bool
+	byPull, byRoom, bySpread, byAntiAffinity, byWebhook, byFullQuota bool
 }
 
 // refusedWith returns the trouble of an error that the cluster has returned.
@@ -91,8 +91,9 @@ func troubleOfScheduling(message string) trouble {
 
 	return trouble{
 		kind: unschedulable, text: "cannot be scheduled: " + quote("", strings.TrimSuffix(why, ".")), patience: unlikely,
-		byRoom:   strings.Contains(why, "Insufficient") || strings.Contains(why, "Too many pods"),
-		bySpread: strings.Count(why, spread) > strings.Count(why, spread+" (missing required label)"),
+		byRoom:         strings.Contains(why, "Insufficient") || strings.Contains(why, "Too many pods"),
+		byAntiAffinity: strings.Contains(why, "anti-affinity"),
+		bySpread:       strings.Count(why, spread) > strings.Count(why, spread+" (missing required label)"),
 	}
 }
 

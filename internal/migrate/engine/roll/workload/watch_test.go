@@ -234,6 +234,28 @@ func TestAReleasedPodIsDeletedWithItsDeployment(t *testing.T) {
 	})
 }
 
+// A controller adopts any pod that its selector matches, and that has no controller. The API server refuses a pod with two.
+func TestAReleasedPodGoesBackAlthoughAnotherControllerHasAdoptedIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, workloadtest.Workload{Name: "web", Fault: workloadtest.ImageNotFound})
+		before := b.apps.Pods("shop/web")[0]
+		w := b.watch()
+		b.drain(w, 20*time.Second)
+
+		adopter := metav1.OwnerReference{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "logs", UID: "logs", Controller: new(true)}
+		owners := append(b.apps.Pods("shop/web")[0].OwnerReferences, adopter)
+		if err := w.patchPod(t.Context(), idOf(&before), map[string]any{"ownerReferences": owners}); err != nil {
+			t.Fatal(err)
+		}
+
+		_, err := w.CleanUp(t.Context(), Cleanup{Failed: w.Stop()})
+
+		if got := b.apps.Pods("shop/web")[0].OwnerReferences; err != nil || len(got) != 1 || got[0].UID != before.OwnerReferences[0].UID {
+			t.Errorf("got %v and the owners %+v, want %+v", err, got, before.OwnerReferences)
+		}
+	})
+}
+
 func TestAnInterruptedPutBackOpensTheNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// The controller is slow, so that the interruption comes while the node is closed.

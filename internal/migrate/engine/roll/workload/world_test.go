@@ -28,10 +28,11 @@ type world struct {
 	pods      []*corev1.Pod
 	serial    int
 
-	// owners, refusals and events are by the name of a workload, or of a pod.
+	// owners, refusals, events and nodeNames are by the name of a workload, or of a pod.
 	owners    map[string]nextpod.Owner
 	refusals  map[string]string
 	events    map[string]corev1.Event
+	nodeNames map[string]string
 	namespace nextpod.Namespace
 	// denied has the verbs on pods that the user lacks.
 	denied map[string]bool
@@ -43,6 +44,7 @@ func newWorld() *world {
 	return &world{
 		now:    time.Date(2027, 1, 5, 9, 0, 0, 0, time.UTC),
 		owners: map[string]nextpod.Owner{}, refusals: map[string]string{}, events: map[string]corev1.Event{}, denied: map[string]bool{},
+		nodeNames: map[string]string{},
 	}
 }
 
@@ -113,6 +115,8 @@ func (w *world) setOwner(kind, name string, settings ...string) {
 			o.MinReady = time.Duration(n) * time.Second
 		case "OrderedReady":
 			o.InOrder = true
+		case "nodeName":
+			w.nodeNames[name] = value
 		case "retries":
 			o.Job.Retries = n
 		case "failed":
@@ -131,12 +135,14 @@ func (w *world) setOwner(kind, name string, settings ...string) {
 
 // messages are those of Kubernetes 1.34.
 var messages = map[string]string{
-	"account": `pods "web-" is forbidden: error looking up service account shop/web: serviceaccount "web" not found`,
-	"secret":  `secrets "db" not found`,
-	"quota":   `pods "web-x" is forbidden: exceeded quota: pods, requested: pods=1, used: pods=1, limited: pods=1`,
-	"room":    "0/2 nodes are available: 1 Insufficient cpu, 1 node(s) were unschedulable.",
-	"label":   "0/2 nodes are available: 1 node(s) didn't match Pod's node affinity/selector, 1 node(s) were unschedulable.",
-	"spread":  "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) didn't match pod topology spread constraints.",
+	"account":       `pods "web-" is forbidden: error looking up service account shop/web: serviceaccount "web" not found`,
+	"secret":        `secrets "db" not found`,
+	"quota":         `pods "web-x" is forbidden: exceeded quota: pods, requested: pods=1, used: pods=1, limited: pods=1`,
+	"room":          "0/2 nodes are available: 1 Insufficient cpu, 1 node(s) were unschedulable.",
+	"claim":         `persistentvolumeclaim "data" ` + nextpod.ErrClaimIsDeleted.Error(),
+	"anti-affinity": "0/3 nodes are available: 1 Insufficient cpu, 1 node(s) didn't match pod anti-affinity rules, 1 node(s) were unschedulable.",
+	"label":         "0/2 nodes are available: 1 node(s) didn't match Pod's node affinity/selector, 1 node(s) were unschedulable.",
+	"spread":        "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) didn't match pod topology spread constraints.",
 }
 
 // addPod adds a pod of the workload whose name begins its own, or else one without a controller.
@@ -297,7 +303,7 @@ func (w *world) answer(r read) fact {
 		f.namespace = w.namespace
 	case readAdmission:
 		f.next = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main"}}}}
-		f.admission.Refusal = w.refusals[name]
+		f.next.Spec.NodeName, f.admission.Refusal = w.nodeNames[name], w.refusals[name]
 		if w.denied["create"] {
 			f.admission = nextpod.Admission{Denied: denial("create")}
 		}
