@@ -20,6 +20,7 @@ func TestSampleForTheRaceDetector(t *testing.T) {
 	t.Run("rollback", TestARollbackAfterTheCanariesReplacesOnlyThem)
 	t.Run("failed canary", TestNewWorkersWithoutAPodNetworkStopTheCanary)
 	t.Run("floating IPs", TestFloatingIPsAreKeptUntilMeshHasNodeAddresses)
+	t.Run("workloads", TestAMigrationMovesEveryWorkloadToNewNodes)
 	t.Run("another cloud", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) { migrateManyGroups(t, cluster.DigitalOcean) })
 	})
