@@ -409,3 +409,19 @@ metadata: {name: nodes}`)
 		t.Error("the API-server group was not noticed")
 	}
 }
+
+func TestTheInotifyLimitIsKeptWhileANodeHasIt(t *testing.T) {
+	for launchedWith, isKept := range map[string]bool{"1.35.2": true, "1.36.2": false} {
+		o, stored := lyraSeen()
+		for n := range o.Groups {
+			o.Groups[n].Template.Boot = &cloud.BootConfig{ConfigBase: bootGossip.ConfigBase, KopsVersion: "1.36.2"}
+		}
+		o.Groups[1].Instances[0].Boot = &cloud.BootConfig{ConfigBase: bootGossip.ConfigBase, KopsVersion: launchedWith}
+
+		p, err := FromObservation(lyraSpec(t), kops.Release136, stored, o, plan.Options{})
+
+		if err != nil || p.KeepsSysctl != isKept {
+			t.Errorf("a worker of kOps %s: got %t and %v, want %t", launchedWith, p.KeepsSysctl, err, isKept)
+		}
+	}
+}

@@ -18,7 +18,8 @@ type builder struct {
 	shell shell.Target // for the commands in blockers
 }
 
-// newBuilder returns the part of the problem that follows from the spec and the options. o, which may be nil, only affects the tool.
+// newBuilder returns the part of the problem that follows from the spec and the options. o, which may be nil, only affects the tool
+// and the sysctl.
 func newBuilder(c *cluster.Cluster, r kops.Release, o *cloud.Observation, a plan.Options) builder {
 	a.Shell.Name = c.Name
 	if a.Shell.KopsBinary == "" && r.Has(kops.Gossip) { // kops in PATH may refuse the cluster
@@ -57,11 +58,26 @@ func newBuilder(c *cluster.Cluster, r kops.Release, o *cloud.Observation, a plan
 		p.Caveats = c.BalancerCaveats(p.From, p.CreateBalancer)
 	}
 	setsNone := p.To == cluster.None && !c.UsesNoneDNS() && p.Via != plan.Lab
-	p.KeepsSysctl = setsNone && r.Has(kops.SetsInotifyWatches) && !c.SetsInotifyWatches
+	nodesHaveSysctl := r.Has(kops.SetsInotifyWatches) || o != nil && hasNodeOfReleaseWithSysctl(o)
+	p.KeepsSysctl = setsNone && nodesHaveSysctl && !c.SetsInotifyWatches
 	p.OtherSysctls = p.KeepsSysctl && c.HasSysctls
 	p.Blocked = p.blockers(c, r)
 	p.UpdateHazards = updateHazards(c, p.From)
 	return p
+}
+
+// hasNodeOfReleaseWithSysctl reports whether a node still has [kops.KeptSysctl], as after an update by kOps 1.36 without a rolling update.
+func hasNodeOfReleaseWithSysctl(o *cloud.Observation) bool {
+	for _, g := range o.Groups {
+		for _, i := range g.Living() {
+			r, err := kops.ParseRelease(i.LaunchedWith(g))
+			if err == nil && r.Has(kops.SetsInotifyWatches) {
+				return true
+			}
+		}
+	}
+
+	return false
 }
 
 // FromSpec returns the problem of a cluster that is assumed to be as its spec says:
