@@ -80,6 +80,7 @@ var checkCases = []struct{ cluster, group, under136, under137 string }{
 	{karpenter, "manager: Karpenter, mixedInstancesPolicy: {instanceRequirements: {cpu: {min: 1500m}}}", "", "karpenter-range karpenter-tags"},
 	{karpenter, "manager: Karpenter, mixedInstancesPolicy: {instanceRequirements: {excludedInstanceTypes: ['t*']}}", "", "karpenter-excluded-types karpenter-tags"},
 	{"networking: {kopeio: {}}", "", "", "kopeio"},
+	{"networking: {kuberouter: {}}", "", "kube-router-cpu", "kube-router-cpu"},
 	{"networking: {calico: {version: v3.29.0}}", "", "", "pinned-networking"},
 	{"authorization: {}", "", "authorization", "authorization"},
 	{"awsLoadBalancerController: {enabled: true, version: v2.4.0}", "", "pinned-addon load-balancer-controller", "pinned-addon load-balancer-controller"},

@@ -175,6 +175,12 @@ func differencesIntroducedIn136() []difference {
 			source: "v1.36.2:upup/models/cloudup/resources/addons",
 		},
 		{
+			id: "kube-router-cpu", since: Release136, impact: Changes, find: isSet("networking", "kuberouter"),
+			why:    "raises kube-router's CPU request from 100m to 250m, which can preempt pods on a full node",
+			fix:    "leave 150m of CPU free on each node",
+			source: "v1.36.2:upup/models/cloudup/resources/addons/networking.kuberouter/k8s-1.12.yaml.template:97",
+		},
+		{
 			id: "inotify", since: Release136, impact: Changes, find: findLostInotifyWatches,
 			why:    "no longer sets " + KeptSysctl + ", and pods that watch many files can fail",
 			fix:    "add it to spec.sysctlParameters, unless the plan does",
