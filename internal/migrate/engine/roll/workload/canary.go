@@ -48,8 +48,9 @@ func (d *decider) reviewCanary(e *entry) {
 	}
 
 	p := d.inPlace(e.Canary.Pod)
-	if p == nil || d.now.After(e.Canary.Until) {
-		e.Canary = nil
+	hasPassed := d.now.After(e.Canary.Until)
+	if p == nil || hasPassed {
+		e.Canary, e.HadCanary = nil, hasPassed
 		return
 	}
 	if p.up || p.restarts == e.Canary.Restarts {

@@ -155,8 +155,8 @@ type follower struct {
 	done map[*move]bool
 }
 
-// assignSuccessors gives each move its successor. That is the pod with the same name, if there is one. Other pods are interchangeable, so
-// the most advanced one goes to the pod that has been missing longest.
+// assignSuccessors gives each move its successor. That is the pod with the same name if there is one, or the canary that has replaced it.
+// Other pods are interchangeable, so the most advanced one goes to the pod that has been missing longest.
 func (f *follower) assignSuccessors() {
 	var missing, running []*move
 	for _, m := range f.Moves {
@@ -173,6 +173,9 @@ func (f *follower) assignSuccessors() {
 	byName := map[string]*move{}
 	for _, m := range f.moves {
 		m.Successor, byName[m.Pod.Name] = podID{}, m
+		if f.Canary != nil && f.Canary.Replaces == m.Pod {
+			byName[f.Canary.Pod.Name] = m
+		}
 	}
 
 	anonymous := map[health.Ref][]*observedPod{}
