@@ -277,6 +277,10 @@ func (d *decider) isCrowdedOut(m *move, p progress) bool {
 // AwaitsControlPlane describes a pod that fits on no node while a control-plane node is being replaced.
 const AwaitsControlPlane = "waits for the new control-plane node, as expected"
 
+// freshNode is how long a node may pass validation before it takes pods. Controllers have yet to remove its taints, and the scheduler has
+// to look again.
+const freshNode = time.Minute
+
 func (d *decider) whyNodeless(e *entry, m *move, p progress) hindrance {
 	s := cmp.Or(d.pods[m.Successor], p.firstNodeless)
 	h := hindrance{reason: "pod " + s.Name + " " + s.trouble.text, trouble: s.trouble, pod: s, paused: true}
@@ -287,11 +291,11 @@ func (d *decider) whyNodeless(e *entry, m *move, p progress) hindrance {
 
 	// A pod that had no node before may have taken the new one, and will make up for the missing pod.
 	isMadeUp := e.Capacity > 0 && d.tally(e).starting > 0
-	h.excused = d.booting || p.terminates || isMadeUp || d.isReplacingNodeFor(e, m)
+	awaitsNode := d.booting || d.now.Sub(d.lastBooting) < freshNode || d.isReplacingNodeFor(e, m)
+	h.excused = awaitsNode || p.terminates || isMadeUp
 
 	// The scheduler's reasons would read like a fault, although the pod is expected to be pending.
-	awaitsControlPlane := d.ControlPlane && !d.stopping && (d.booting || d.isReplacingNodeFor(e, m))
-	if awaitsControlPlane {
+	if d.ControlPlane && !d.stopping && awaitsNode {
 		h.reason = "pod " + s.Name + " " + AwaitsControlPlane
 	}
 

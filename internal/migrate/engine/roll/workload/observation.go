@@ -22,8 +22,9 @@ type observation struct {
 	nodes map[string]node
 	// drained has the old nodes that the roll has cordoned.
 	drained []string
-	// booting is true while a node is on its way.
+	// booting is true while a node is on its way, and lastBooting is the time of the last earlier observation in which one was.
 	booting          bool
+	lastBooting      time.Time
 	hasDetachedNodes bool
 	// losses has the workers that end without the roll, by node, and recovering the pools that have yet to replace one.
 	losses     map[string]loss
@@ -99,6 +100,13 @@ func newObservation(c Rules, s roll.Snapshot, pods []Pod, previous *observation)
 		o.addNextNodes(g)
 	}
 	o.findLosses(c, s, previous)
+
+	if previous != nil {
+		o.lastBooting = previous.lastBooting
+		if previous.booting {
+			o.lastBooting = previous.now
+		}
+	}
 
 	for _, summary := range pods {
 		p := &observedPod{Pod: summary}

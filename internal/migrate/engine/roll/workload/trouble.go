@@ -88,6 +88,7 @@ func troubleOf(p *corev1.Pod) trouble {
 func troubleOfScheduling(message string) trouble {
 	const spread = "didn't match pod topology spread constraints"
 	why, _, _ := strings.Cut(message, " preemption:") // which only repeats it
+	why = strings.TrimSuffix(why, " no new claims to deallocate,")
 
 	return trouble{
 		kind: unschedulable, text: "cannot be scheduled: " + quote("", strings.TrimSuffix(why, ".")), patience: unlikely,

@@ -61,6 +61,8 @@ func (w *world) setNode(name string, traits ...string) {
 		switch trait {
 		case "detached":
 			i.Detached = true
+		case "works":
+			i.Node.Problem = ""
 		case "broken":
 			i.Node.Problem = "is not Ready"
 		case "cordoned", "open":
@@ -141,6 +143,7 @@ var messages = map[string]string{
 	"room":          "0/2 nodes are available: 1 Insufficient cpu, 1 node(s) were unschedulable.",
 	"claim":         `persistentvolumeclaim "data" ` + nextpod.ErrClaimIsDeleted.Error(),
 	"anti-affinity": "0/3 nodes are available: 1 Insufficient cpu, 1 node(s) didn't match pod anti-affinity rules, 1 node(s) were unschedulable.",
+	"taint":         "0/2 nodes are available: 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable. no new claims to deallocate, preemption: 0/2 nodes are available: 2 Preemption is not helpful for scheduling.",
 	"label":         "0/2 nodes are available: 1 node(s) didn't match Pod's node affinity/selector, 1 node(s) were unschedulable.",
 	"spread":        "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) didn't match pod topology spread constraints.",
 }
