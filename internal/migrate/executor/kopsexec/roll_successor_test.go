@@ -114,14 +114,18 @@ func TestNoControlPlaneNodeIsTerminatedIfItsSuccessorCannotBeChecked(t *testing.
 		f := s.runToEndOf(plan.StepUpdateControlPlane)
 		before := running(s.group("control-plane-a"))
 
-		for reason, change := range map[string]func(*kopsexec.Config){
-			"ec2:DescribeImages: denied; " + cloud.OperatorPolicyAdvice: withImage(cloud.Image{}, fmt.Errorf("ec2:DescribeImages: %w", cloud.ErrDenied)),
-			"first give this image to a group of workers":               withImage(cloud.Image{Name: "golden-7"}, nil),
-			"permissions: ": withUnreadRoles,
+		// The roles come last, since the steps before the roll need them.
+		for _, unknown := range []struct {
+			reason string
+			change func(*kopsexec.Config)
+		}{
+			{"ec2:DescribeImages: denied; " + cloud.OperatorPolicyAdvice, withImage(cloud.Image{}, fmt.Errorf("ec2:DescribeImages: %w", cloud.ErrDenied))},
+			{"first give this image to a group of workers", withImage(cloud.Image{Name: "golden-7"}, nil)},
+			{"permissions: ", withUnreadRoles},
 		} {
-			s.wantStopWithoutLoss(f, change, "it is unknown whether a new instance of control-plane-a could boot", reason)
+			s.wantStopWithoutLoss(f, unknown.change, "it is unknown whether a new instance of control-plane-a could boot", unknown.reason)
 			if now := running(s.group("control-plane-a")); !slices.Equal(now, before) {
-				t.Fatalf("%s: the control plane was %v and is %v", reason, before, now)
+				t.Fatalf("%s: the control plane was %v and is %v", unknown.reason, before, now)
 			}
 		}
 
