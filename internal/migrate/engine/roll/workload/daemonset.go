@@ -68,7 +68,10 @@ func (d *decider) judgeDaemonSet(workload health.Ref, pods []*observedPod, c *cl
 	} else {
 		h, isAdmitted = d.admit(e, workload, leaving.Name)
 	}
-	if isAdmitted {
+
+	// The pod of a webhook may get a node again only through that termination.
+	mayNeedTermination := worst == nil && h.trouble.byWebhook && d.nodes[leaving.node].isReplacedLater()
+	if isAdmitted || mayNeedTermination {
 		return false
 	}
 

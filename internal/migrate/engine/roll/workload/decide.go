@@ -189,7 +189,7 @@ func (d *decider) noteWorkload(workload health.Ref) {
 		e.Capacity = 0
 	}
 
-	e.HasStandbys = e.HasStandbys && unready > 0
+	e.HasStandbys = e.HasStandbys && unready+unplaced > 0
 	for _, p := range d.byWorkload[workload] {
 		mayFailOnNewNode := d.nodes[p.node].new && !p.created.Before(d.ledger.Began)
 		if ownersOfReady[p.owner] && d.standsBy(p) && !mayFailOnNewNode {

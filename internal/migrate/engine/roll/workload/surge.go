@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -125,11 +126,12 @@ func (d *decider) awaitRoom(e *entry, m *move, p, s *observedPod) {
 		return
 	}
 
-	// An eviction would free room only on a cordoned node, whose replacement is there already. A workload that has never had room for all
-	// its pods does not need that room.
+	// An eviction would free room only on a cordoned node, and no termination will bring another node. A workload that has never had room
+	// for all its pods does not need that room.
 	n, t := d.nodes[m.Node], s.trouble
 	lacksOnlyRoom := t.byRoom && !t.bySpread && !t.byAntiAffinity
-	freesNoRoom := n.draining && !n.isReplacedLater() && !p.toleratesCordon
+	bringsRoom := func(drained string) bool { return d.nodes[drained].isReplacedLater() }
+	freesNoRoom := n.draining && !p.toleratesCordon && !slices.ContainsFunc(d.drained, bringsRoom)
 	if lacksOnlyRoom && freesNoRoom && e.Capacity == 0 {
 		d.hold(e, m, hindrance{reason: "its new pod " + t.text, trouble: t, pod: s, excused: d.booting})
 		return

@@ -144,6 +144,7 @@ var messages = map[string]string{
 	"claim":         `persistentvolumeclaim "data" ` + nextpod.ErrClaimIsDeleted.Error(),
 	"anti-affinity": "0/3 nodes are available: 1 Insufficient cpu, 1 node(s) didn't match pod anti-affinity rules, 1 node(s) were unschedulable.",
 	"taint":         "0/2 nodes are available: 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable. no new claims to deallocate, preemption: 0/2 nodes are available: 2 Preemption is not helpful for scheduling.",
+	"webhook":       `Internal error occurred: failed calling webhook "policy.example.com": failed to call webhook: no endpoints available for service "policy"`,
 	"label":         "0/2 nodes are available: 1 node(s) didn't match Pod's node affinity/selector, 1 node(s) were unschedulable.",
 	"spread":        "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) didn't match pod topology spread constraints.",
 }
@@ -307,6 +308,7 @@ func (w *world) answer(r read) fact {
 	case readAdmission:
 		f.next = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main"}}}}
 		f.next.Spec.NodeName, f.admission.Refusal = w.nodeNames[name], w.refusals[name]
+		f.admission.Temporary = w.refusals[name] == messages["webhook"]
 		if w.denied["create"] {
 			f.admission = nextpod.Admission{Denied: denial("create")}
 		}
