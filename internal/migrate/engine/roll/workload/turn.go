@@ -64,6 +64,11 @@ func (d *decider) newTurn(e *entry) *turn {
 		successors[m.Successor] = true
 	}
 
+	// A standby that has taken over is up in place of the missing pod, and not besides it.
+	if e.HasStandbys {
+		t.level = min(t.level, max(d.tally(e).working, e.Level))
+	}
+
 	hasSeveralOwners := len(d.tally(e).live) > 1
 	for _, p := range d.byWorkload[e.Workload] {
 		t.isRollingOut = t.isRollingOut || hasSeveralOwners && d.isStarting(p) && !successors[p.podID]
