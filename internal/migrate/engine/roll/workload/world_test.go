@@ -61,6 +61,8 @@ func (w *world) setNode(name string, traits ...string) {
 		switch trait {
 		case "detached":
 			i.Detached = true
+		case "interrupted":
+			i.Node.Interrupted = true
 		case "works":
 			i.Node.Problem = ""
 		case "broken":
@@ -137,16 +139,17 @@ func (w *world) setOwner(kind, name string, settings ...string) {
 
 // messages are those of Kubernetes 1.34.
 var messages = map[string]string{
-	"account":       `pods "web-" is forbidden: error looking up service account shop/web: serviceaccount "web" not found`,
-	"secret":        `secrets "db" not found`,
-	"quota":         `pods "web-x" is forbidden: exceeded quota: pods, requested: pods=1, used: pods=1, limited: pods=1`,
-	"room":          "0/2 nodes are available: 1 Insufficient cpu, 1 node(s) were unschedulable.",
-	"claim":         `persistentvolumeclaim "data" ` + nextpod.ErrClaimIsDeleted.Error(),
-	"anti-affinity": "0/3 nodes are available: 1 Insufficient cpu, 1 node(s) didn't match pod anti-affinity rules, 1 node(s) were unschedulable.",
-	"taint":         "0/2 nodes are available: 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable. no new claims to deallocate, preemption: 0/2 nodes are available: 2 Preemption is not helpful for scheduling.",
-	"webhook":       `Internal error occurred: failed calling webhook "policy.example.com": failed to call webhook: no endpoints available for service "policy"`,
-	"label":         "0/2 nodes are available: 1 node(s) didn't match Pod's node affinity/selector, 1 node(s) were unschedulable.",
-	"spread":        "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) didn't match pod topology spread constraints.",
+	"account":        `pods "web-" is forbidden: error looking up service account shop/web: serviceaccount "web" not found`,
+	"secret":         `secrets "db" not found`,
+	"quota":          `pods "web-x" is forbidden: exceeded quota: pods, requested: pods=1, used: pods=1, limited: pods=1`,
+	"room":           "0/2 nodes are available: 1 Insufficient cpu, 1 node(s) were unschedulable.",
+	"claim":          `persistentvolumeclaim "data" ` + nextpod.ErrClaimIsDeleted.Error(),
+	"anti-affinity":  "0/3 nodes are available: 1 Insufficient cpu, 1 node(s) didn't match pod anti-affinity rules, 1 node(s) were unschedulable.",
+	"taint":          "0/2 nodes are available: 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable. no new claims to deallocate, preemption: 0/2 nodes are available: 2 Preemption is not helpful for scheduling.",
+	"webhook":        `Internal error occurred: failed calling webhook "policy.example.com": failed to call webhook: no endpoints available for service "policy"`,
+	"room-or-spread": "0/3 nodes are available: 1 Insufficient cpu, 1 node(s) didn't match pod topology spread constraints, 1 node(s) were unschedulable.",
+	"label":          "0/2 nodes are available: 1 node(s) didn't match Pod's node affinity/selector, 1 node(s) were unschedulable.",
+	"spread":         "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) didn't match pod topology spread constraints.",
 }
 
 // addPod adds a pod of the workload whose name begins its own, or else one without a controller.
@@ -208,6 +211,8 @@ func (w *world) setSpec(p *corev1.Pod, trait string) bool {
 	switch trait {
 	case "tolerant":
 		p.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
+	case "critical":
+		p.Spec.PriorityClassName = "system-node-critical"
 	case "claim":
 		p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}}
 	case "do-not-disrupt":
