@@ -12,6 +12,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apiresource "k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
@@ -30,7 +31,8 @@ type application struct {
 	// objects has the fields of an object by resource.
 	objects map[string]string
 	pods    int
-	// patches and deleted are what happens to it after its pods have started.
+	// quota, patches and deleted are what happens to it after its pods have started.
+	quota   int64
 	patches map[string]string
 	deleted string
 	// want is a part of its finding; empty if it is healthy.
@@ -73,6 +75,11 @@ func (a application) patched(resource, patch, want string) application {
 	return a
 }
 
+func (a application) withFullQuota() application {
+	a.quota = int64(a.pods)
+	return a
+}
+
 func budget(setting string) string {
 	return "spec: {" + setting + ", selector: {matchLabels: {app: app}}}"
 }
@@ -101,7 +108,7 @@ var applications = map[string]application{
 	"vault": workloadOf("statefulsets", 2, "podManagementPolicy: Parallel, ", onePerNode+webContainer).
 		patched("pods/status", `{"status": {"conditions": [{"type": "Ready", "status": "False"}]}}`, ""),
 	"slow-stop":    deployment(2, "", "terminationGracePeriodSeconds: 3600, containers: [{name: web, image: web, lifecycle: {preStop: {sleep: {seconds: 40}}}}]"),
-	"full-quota":   deployment(2, "", webContainer, "resourcequotas", "spec: {hard: {pods: '2'}}"),
+	"full-quota":   deployment(2, "", webContainer).withFullQuota(),
 	"ingress":      deployment(3, "", "containers: [{name: web, image: web, ports: [{containerPort: 80, hostPort: 80}]}]", "poddisruptionbudgets", budget("maxUnavailable: 1")),
 	"half-rollout": deployment(2, "", webContainer).patched("deployments", `{"spec": {`+brokenImage+`}}`, ""),
 	"paused":       deployment(1, "", webContainer).patched("deployments", `{"spec": {"paused": true, `+brokenImage+`}}`, ""),
@@ -173,7 +180,23 @@ func (c realCluster) startPods(namespace string) (ready int) {
 	return ready
 }
 
+// limit creates a quota for pods that exist. A pod that is created at the same time as its quota can stay uncounted for five minutes.
+func (c realCluster) limit(namespace string, pods int64) {
+	quotas := c.Client.CoreV1().ResourceQuotas(namespace)
+	spec := corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{corev1.ResourcePods: *apiresource.NewQuantity(pods, apiresource.DecimalSI)}}
+	c.must(quotas.Create(c.Context(), &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "app"}, Spec: spec}, metav1.CreateOptions{}))
+
+	c.await("the full quota", func() bool {
+		quota, err := quotas.Get(c.Context(), "app", metav1.GetOptions{})
+		return err == nil && quota.Status.Used.Pods().Value() == pods
+	})
+}
+
 func (c realCluster) age(namespace string, a application) {
+	if a.quota > 0 {
+		c.limit(namespace, a.quota)
+	}
+
 	api := c.Client.CoreV1().RESTClient()
 	if a.deleted != "" {
 		c.must(api.Delete().AbsPath(collectionOf(namespace, a.deleted), "app").DoRaw(c.Context()))
@@ -233,10 +256,6 @@ func TestTheAuditNamesTheFragileApplicationsAndNoHealthyOne(t *testing.T) {
 	for name, a := range applications {
 		c.await("the pods of "+name, func() bool { return c.startPods(name) == a.pods })
 	}
-	c.await("the full quota", func() bool {
-		quota, err := c.Client.CoreV1().ResourceQuotas("full-quota").Get(t.Context(), "app", metav1.GetOptions{})
-		return err == nil && quota.Status.Used.Pods().Value() == 2
-	})
 	for name, a := range applications {
 		c.age(name, a)
 	}
