@@ -40,6 +40,25 @@ func TestTheOnlyPodOfALostImageThatIsAlwaysPulledIsNeverStopped(t *testing.T) {
 	})
 }
 
+// A full quota has no room for a trial pod, so the pod is evicted before anybody knows that its image is lost.
+func TestTheStopForAnUntriedPodSaysWhereItsImageIs(t *testing.T) {
+	forEachKind(t, func(t *testing.T, kind workloadtest.Kind) {
+		legacy := workloadtest.Workload{Kind: kind, Name: "legacy", PullsAlways: true, FullQuota: true, Fault: workloadtest.ImageNotFound}
+		a := setupWithApps(t, appCluster{workloads: []workloadtest.Workload{legacy}})
+
+		result, progress := a.pass(journal.Forward, nil)
+
+		a.checkStopNames(map[string]string{victim: "not found"}, result, progress)
+		if advice := result.Stop.Workloads[0].Advice; !strings.Contains(advice, "may have the last copy of the image") {
+			t.Errorf("the advice is %q", advice)
+		}
+
+		a.apps.SetFault(victim, "")
+		time.Sleep(5 * time.Minute) // the kubelet's longest back-off
+		a.checkWhole(victim, a.wantMigrated(nil))
+	})
+}
+
 func TestARollbackStopsForALostImageThatIsAlwaysPulled(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind workloadtest.Kind) {
 		a := setupWithApps(t, appCluster{workloads: []workloadtest.Workload{{Kind: kind, Name: "legacy", PullsAlways: true}}})

@@ -71,7 +71,7 @@ func (d *decider) worst(reports []report) report {
 func (d *decider) absenceOf(workload health.Ref, reports []report) roll.Absence {
 	worst := d.worst(reports)
 	a := roll.Absence{
-		IgnorePod: workload.Pattern(), Why: worst.reason, Advice: adviceFor(worst), Command: worst.command,
+		IgnorePod: workload.Pattern(), Why: worst.reason, Advice: d.adviceFor(worst), Command: worst.command,
 		Stuck: worst.stuck, Lasting: worst.lasting, Overdue: worst.overdue,
 	}
 
@@ -112,13 +112,19 @@ func (d *decider) absenceOf(workload health.Ref, reports []report) roll.Absence 
 }
 
 // adviceFor says what the operator can do about a report.
-func adviceFor(r report) string {
+func (d *decider) adviceFor(r report) string {
+	const fixPull = "Push the image again, or fix the image's name or the pull secret."
+
 	t := r.trouble
+	hasLeftOldNode := r.move != nil && r.move.State.isMissing() && d.nodes[r.move.Node].old
 	switch {
 	case r.advice != "":
 		return r.advice
+	case t.byPull && hasLeftOldNode && r.pod.pullsAlways:
+		return fixPull + " Node " + r.move.Node + " may have the last copy of the image, which a pod can use only with " +
+			"imagePullPolicy: IfNotPresent. If you ignore the workload, that copy is lost."
 	case t.byPull:
-		return "Push the image again, or fix the image's name or the pull secret."
+		return fixPull
 	case t.kind == unschedulable:
 		return "Add capacity, or give the instance group the labels or the zone that the pod needs."
 	case t.kind == crashing:

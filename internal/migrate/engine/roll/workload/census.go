@@ -132,7 +132,7 @@ func explainShortfall(ctx context.Context, client typed.Client, owners *nextpod.
 	case state.Wanted <= len(pods):
 		return ""
 	case state.Refusal != "":
-		return "a new pod " + troubleOfCreation(state.Refusal).text
+		return "its controller last reported that a new pod " + troubleOfCreation(state.Refusal).text
 	}
 	return "a new pod has not been created"
 }
