@@ -46,6 +46,14 @@ func TestTheReleaseSuiteHasTheScenariosThatAreScheduledForIt(t *testing.T) {
 	}
 }
 
+func TestTheOtherScenariosOfTheManualExist(t *testing.T) {
+	for _, described := range OutsideTheSuite {
+		if !slices.ContainsFunc(scenarios, func(s scenario) bool { return s.name == described.Name && s.when > forRelease }) {
+			t.Errorf("%s is no scenario, or one of the release suite", described.Name)
+		}
+	}
+}
+
 func TestCIRunsTheScenarioThatIsScheduledForIt(t *testing.T) {
 	script, err := os.ReadFile("../../.ci/run")
 	if err != nil {

@@ -41,6 +41,7 @@ var passages = []passage{
 	{"docs/tested.md", "commit", describeCommit},
 	{"docs/tested.md", "matrix", tabulateMatrix},
 	{"docs/tested.md", "release-suite", tabulateReleaseSuite},
+	{"docs/tested.md", "other-scenarios", tabulateOtherScenarios},
 }
 
 func writePages() error {
@@ -129,6 +130,26 @@ func tabulateReleaseSuite(s sources) string {
 		t.add(scenario.Description, s.describeResult(scenario.Name))
 	}
 	return t.String()
+}
+
+func tabulateOtherScenarios(s sources) string {
+	t := newTable("What happens", "Result")
+	for _, scenario := range e2e.OutsideTheSuite {
+		t.add(scenario.Description, describeLatest(s.results.Find(scenario.Name)))
+	}
+	return t.String()
+}
+
+// describeLatest returns the result of a test's latest run, on whichever commit.
+func describeLatest(r tested.Result) string {
+	switch {
+	case r.FailedSince != "":
+		return "**failed**"
+	case r.Passed == "":
+		return "not run"
+	}
+
+	return "passed"
 }
 
 // A table is a table in Markdown.
