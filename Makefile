@@ -14,9 +14,9 @@ VERSION ?=
 GOFLAGS_BUILD = -ldflags='-s -w$(if $(VERSION), -X github.com/muster-dev/muster/internal/node/daemon.version=v$(VERSION:v%=%))'
 
 # GOLANGCI_LINT may name a binary of your own.
-GOLANGCI_LINT ?= bin/tools/golangci-lint/2.12.2
+GOLANGCI_LINT ?= go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 ACTIONLINT := go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
-GOVULNCHECK := go run golang.org/x/vuln/cmd/govulncheck@v1.7.0
+GOVULNCHECK := go run golang.org/x/vuln/cmd/govulncheck@v1.11.0
 ARCH := $(shell go env GOARCH)
 FUZZTIME ?= 20s
 
@@ -34,7 +34,7 @@ picture: ## draw README's picture from the demo
 	go test ./demo -run '^TestTheDemoInATerminal$$' -update
 
 # With -trimpath, clones would share cached findings, and the linter would look for //nolint in the files of another clone.
-lint: $(filter bin/tools/%,$(GOLANGCI_LINT)) ## run gofmt and golangci-lint, which includes go vet
+lint: ## run gofmt and golangci-lint, which includes go vet
 	@test -z "$$(gofmt -l cmd demo internal packaging test)" || { gofmt -l cmd demo internal packaging test; echo 'gofmt: run gofmt -w on these'; exit 1; }
 	GOLANGCI_LINT_CACHE=$(CURDIR)/bin/_lint-cache $(LESSGC) $(GOLANGCI_LINT) run
 	cd test/browser && go vet ./...

@@ -51,9 +51,6 @@ KOPSBUILD := $(LESSGC) go build $(KOPSTAGS) -gcflags='all=-N -l -dwarf=false' -g
 bin/kops-%: test/cluster/kops-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ k8s.io/kops/cmd/kops
 
-# Its module needs a newer Go, which the go command downloads.
-bin/kops-1.37 bin/e2e/kops-1.37/stable: export GOTOOLCHAIN := auto
-
 # What a release of kOps runs on nodes, and its channel.
 kops-programs: bin/e2e/kops-1.35/stable bin/e2e/kops-1.36/stable
 bin/e2e/kops-%/stable: test/cluster/kops-%/go.mod

@@ -218,7 +218,7 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU720": {both(gossiping, legacyKarpenterGroup), gossiping},
 		"MU721": {both(gossiping, instanceWithoutGroup), gossiping},
 		"MU730": {withBoot(BootChain{Groups: map[string]GroupObjects{masters: {Missing: []string{"manifests/etcd/main-a.yaml"}}}}), none},
-		"MU731": {withBoot(BootChain{Mismatches: []addons.Mismatch{{Addon: addons.Addon{Name: "a", Manifest: "a/v1.yaml"}}}}), none},
+		"MU731": {withBoot(BootChain{Mismatches: []addons.Mismatch{{Name: "a", Manifest: "a/v1.yaml"}}}), none},
 		"MU732": {withBoot(BootChain{Controller: ControllerImages{"k:1.36.2", "k:1.35.1"}}), withBoot(BootChain{Controller: ControllerImages{"k:1.36.2", "k:1.36.2"}})},
 		"MU740": {dnsTypeReverted, none},
 		"MU609": {func(in *Input) { in.Spec.API.LoadBalancer.EndsTLS = true }, none},

@@ -113,7 +113,7 @@ func Run(ctx context.Context, s console.Streams, args []string) int {
 		return ExitOK
 	}
 	text := err.Error()
-	if miss := (console.CommandLineError{}); errors.As(err, &miss) {
+	if miss, ok := errors.AsType[console.CommandLineError](err); ok {
 		text = withSuggestion(miss, args)
 	}
 	if text != "" {

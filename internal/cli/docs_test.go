@@ -99,7 +99,7 @@ func exists(line string) error {
 		if name, _, _ = strings.Cut(name, "="); !ok || name == "" || strings.HasSuffix(w, "...") {
 			continue
 		}
-		for _, part := range strings.Split(name, "|") {
+		for part := range strings.SplitSeq(name, "|") {
 			part = strings.TrimPrefix(part, "--")
 			if !anyHas(cmds, part) {
 				return fmt.Errorf("%s has no flag --%s", cmds[0].CommandPath(), part)

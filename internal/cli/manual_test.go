@@ -163,7 +163,7 @@ func prepare(t *testing.T, examples, store string) {
 	}
 	policy := []byte(`{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "ec2:DescribeInstances", "Resource": "*"}]}`)
 	files := map[string][]byte{"cluster.yaml": manifest, "new.json": policy, "old.json": policy, "nodes.json": policy}
-	for _, doc := range bytes.Split(manifest, []byte("\n---\n")) {
+	for doc := range bytes.SplitSeq(manifest, []byte("\n---\n")) {
 		key := "config"
 		if name := regexp.MustCompile(`(?m)^  name: (.*)$`).FindSubmatch(doc); !bytes.Contains(doc, []byte("kind: Cluster\n")) {
 			key = "instancegroup/" + string(name[1])

@@ -40,7 +40,7 @@ func savedPlan(targets string, updated ...string) string {
 		typ, name, _ := strings.Cut(address, ".")
 		changes = append(changes, fmt.Sprintf(`{"address":%q,"mode":"managed","type":%q,"name":%q,"change":{"actions":[%q]}}`, address, typ, name, action))
 	}
-	for _, target := range strings.Fields(targets) {
+	for target := range strings.FieldsSeq(targets) {
 		add(strings.TrimPrefix(target, "-target="), "no-op")
 	}
 	for _, address := range updated {

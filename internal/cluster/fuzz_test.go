@@ -49,8 +49,7 @@ func checkErrors(t *testing.T, c *Cluster, err error) {
 	if c != nil {
 		t.Errorf("a cluster beside the error %v", err)
 	}
-	var spec *SpecError
-	if !errors.As(err, &spec) {
+	if _, ok := errors.AsType[*SpecError](err); !ok {
 		t.Errorf("no SpecError in %v", err)
 	}
 	lines := strings.Split(err.Error(), "\n")

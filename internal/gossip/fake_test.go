@@ -154,6 +154,5 @@ func synctestRun(t *testing.T, f func(*testing.T)) {
 
 // settle lets fake time pass.
 func settle(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }

@@ -207,7 +207,7 @@ func (lab *memberlistLab) side(through ...int) gossip.Connector {
 }
 
 func entry(key, value string, version uint64) legacy.Entry {
-	return legacy.Entry{Key: key, Record: legacy.Record{Value: value, Version: version}}
+	return legacy.Entry{Key: key, Value: value, Version: version}
 }
 
 func codes(r gossip.Report) (codes []string) {

@@ -17,12 +17,10 @@ import (
 func drawView(t *rapid.T, node string) gossip.View {
 	entries := rapid.SliceOfNDistinct(rapid.Custom(func(t *rapid.T) legacy.Entry {
 		return legacy.Entry{
-			Key: rapid.OneOf(rapid.SampledFrom([]string{apiKey, legacy.MarkerKey, "dns/local/AAAA/" + api, "dns/local/A/x." + clusterName, "dns/local/A/x.org"}), rapid.String()).Draw(t, "key"),
-			Record: legacy.Record{
-				Value:     rapid.OneOf(rapid.SampledFrom([]string{"", "10.0.0.1", "10.0.0.1,203.0.113.9", "fd00::1", "127.0.0.1"}), rapid.String()).Draw(t, "value"),
-				Tombstone: rapid.Bool().Draw(t, "tombstone"),
-				Version:   rapid.OneOf(rapid.Uint64Range(0, 3), rapid.Just(uint64(now.Unix())), rapid.Uint64()).Draw(t, "version"),
-			},
+			Key:       rapid.OneOf(rapid.SampledFrom([]string{apiKey, legacy.MarkerKey, "dns/local/AAAA/" + api, "dns/local/A/x." + clusterName, "dns/local/A/x.org"}), rapid.String()).Draw(t, "key"),
+			Value:     rapid.OneOf(rapid.SampledFrom([]string{"", "10.0.0.1", "10.0.0.1,203.0.113.9", "fd00::1", "127.0.0.1"}), rapid.String()).Draw(t, "value"),
+			Tombstone: rapid.Bool().Draw(t, "tombstone"),
+			Version:   rapid.OneOf(rapid.Uint64Range(0, 3), rapid.Just(uint64(now.Unix())), rapid.Uint64()).Draw(t, "version"),
 		}
 	}), 0, 6, func(e legacy.Entry) string { return e.Key }).Draw(t, node)
 	return view(gossip.Weave, node, entries...)

@@ -81,7 +81,7 @@ func TestChangesExceedWhatIsThere(t *testing.T) {
 			{Key: apiKey, From: "nothing", To: "10.0.0.8,10.0.0.9", Version: unix}, {Key: v6Key, From: "nothing", To: "fd00::9", Version: unix}}, nil},
 		{"a withdrawal", gossip.Publication{Name: api}, []legacy.Entry{entry(apiKey, "10.0.0.1", 5)}, []gossip.Change{{Key: apiKey, From: "10.0.0.1", To: "withdrawn", FromVersion: 5, Version: unix}}, nil},
 		{"a withdrawal of nothing", gossip.Publication{Name: api}, nil, nil, nil},
-		{"a withdrawal of what is withdrawn", gossip.Publication{Name: api}, []legacy.Entry{{Key: apiKey, Record: legacy.Record{Tombstone: true, Version: 5}}}, nil, nil},
+		{"a withdrawal of what is withdrawn", gossip.Publication{Name: api}, []legacy.Entry{{Key: apiKey, Tombstone: true, Version: 5}}, nil, nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			got, kept, err := tc.pub.Changes("", tc.state, now)

@@ -60,7 +60,7 @@ func (p *onePeer) State() []legacy.Entry {
 	if p.written.Load() {
 		value = "10.0.0.9"
 	}
-	return []legacy.Entry{{Key: apiKey, Record: legacy.Record{Value: value, Version: 1}}}
+	return []legacy.Entry{{Key: apiKey, Value: value, Version: 1}}
 }
 
 func TestMaintainWithoutPeersReportsItAndListsThemAgain(t *testing.T) {

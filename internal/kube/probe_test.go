@@ -18,7 +18,7 @@ func TestAnExecPluginThatFailsIsNoOutageOfTheAPI(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }))
 	defer server.Close()
 	config := &rest.Config{
-		Host: server.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true},
+		Host: server.URL, Insecure: true,
 		ExecProvider: &api.ExecConfig{APIVersion: "client.authentication.k8s.io/v1", Command: "false", InteractiveMode: api.NeverExecInteractiveMode},
 	}
 

@@ -173,8 +173,7 @@ func TestServersAreUsedUncheckedAndReportedUntilTheirCAExists(t *testing.T) {
 					_, ok := n.awaitRoots(ctx, n.services[0])
 					found <- ok
 				}()
-				time.Sleep(5*caPollInterval + caPollInterval/2)
-				synctest.Wait()
+				synctest.Sleep(5*caPollInterval + caPollInterval/2)
 				if got := strings.Count(log.String(), "used without verification"); got != 1 || !strings.Contains(log.String(), tt.problem) {
 					t.Errorf("%d lines about it, want 1 with %q:\n%s", got, tt.problem, log.String())
 				}

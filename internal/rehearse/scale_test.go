@@ -27,7 +27,7 @@ func hybridCluster(sizes ...int) Config {
 		name := fmt.Sprint("g", i)
 		c.Cluster.Groups = append(c.Cluster.Groups, cluster.Group{Name: name, Role: cluster.RoleNode, MinSize: size, MaxSize: size})
 		c.Plan.Problem.Groups = append(c.Plan.Problem.Groups, plan.Group{Name: name, Role: cluster.RoleNode, Live: map[string]int{"hybrid": size}})
-		c.Audit.Groups = append(c.Audit.Groups, audit.Group{Name: name, Verdict: audit.Verdict{Joinable: audit.Joins, Path: cloud.BootAddresses}})
+		c.Audit.Groups = append(c.Audit.Groups, audit.Group{Name: name, Joinable: audit.Joins, Path: cloud.BootAddresses})
 	}
 	c.Cluster.Groups = append(c.Cluster.Groups, cluster.Group{Name: "cp", Role: cluster.RoleControlPlane, MinSize: 5, MaxSize: 5})
 	return c

@@ -49,7 +49,7 @@ func halfWay() Config {
 			{Name: "b", Role: cluster.RoleNode, Live: map[string]int{"gossip": 1}},
 		}}},
 		Audit: &audit.Report{Groups: []audit.Group{
-			{Name: "a", Verdict: audit.Verdict{Path: cloud.BootAddresses}}, {Name: "b", Verdict: audit.Verdict{Path: cloud.BootGossip}},
+			{Name: "a", Path: cloud.BootAddresses}, {Name: "b", Path: cloud.BootGossip},
 		}},
 	}
 }

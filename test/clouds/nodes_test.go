@@ -35,7 +35,7 @@ func (c *testCluster) bootTime() time.Duration {
 
 // startNodes makes the account's machines nodes, until the test ends.
 func (c *testCluster) startNodes() {
-	n := &nodes{endpoints: endpoints{testCluster: c, listeners: map[netip.Addr]net.Listener{}}}
+	n := &nodes{testCluster: c, listeners: map[netip.Addr]net.Listener{}}
 	booter := &kopstest.Booter{Cluster: clusterName, Store: c.account.Store, Provider: n, Environment: n, Kube: c.api.Typed, Every: time.Second}
 	var running sync.WaitGroup
 	running.Go(func() { booter.Run(c.Context()) })

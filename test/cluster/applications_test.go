@@ -23,7 +23,7 @@ func TestDataOnNodesBlocksADryRunUntilItIsAccepted(t *testing.T) {
 	worker := s.living(cluster.RoleNode)[0].ID
 	for i := range databases {
 		pod := kubetest.RunningPod("shop", fmt.Sprint("db-", i), worker, fmt.Sprint("db-", i), nil)
-		pod.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/srv/db"}}}}
+		pod.Spec.Volumes = []corev1.Volume{{Name: "data", HostPath: &corev1.HostPathVolumeSource{Path: "/srv/db"}}}
 		pod.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "data", MountPath: "/data"}}
 		if _, err := s.kube.Client.CoreV1().Pods("shop").Create(t.Context(), &pod, metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)

@@ -90,7 +90,7 @@ func startKubelet(f *labFleet, host *apitest.ControlPlane) *kubelet {
 	k, ctx := &kubelet{labFleet: f, api: coreclient.NewForConfigOrDie(config), random: fixture.Rand()}, f.Context()
 	meta := metav1.ObjectMeta{Name: jobNamespace, Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}}
 	_, noNamespace := k.api.Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: meta}, metav1.CreateOptions{})
-	_, err = k.api.ServiceAccounts(jobNamespace).Create(ctx, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "muster"}}, metav1.CreateOptions{})
+	_, err = k.api.ServiceAccounts(jobNamespace).Create(ctx, &corev1.ServiceAccount{Name: "muster"}, metav1.CreateOptions{})
 	if err := errors.Join(noNamespace, err); err != nil {
 		f.Fatal(err)
 	}

@@ -95,15 +95,15 @@ func TestManualMigratesAFleet(t *testing.T) {
 	r.Want(r.Run(0, "muster fleet reconcile --plan waves.yaml --via kubernetes --image registry.example/muster-fleet -o yaml"), "kind: Job", image)
 	tools := apitest.Start(t, "tools", nil)
 	t.Setenv("KUBECONFIG", os.Getenv("KUBECONFIG")+":"+tools.Admin)
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "muster"}}
+	namespace := &corev1.Namespace{Name: "muster"}
 	if _, err := tools.Client.CoreV1().Namespaces().Create(t.Context(), namespace, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "muster"}}
+	account := &corev1.ServiceAccount{Name: "muster"}
 	if _, err := tools.Client.CoreV1().ServiceAccounts(namespace.Name).Create(t.Context(), account, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "muster-kubeconfig"}, StringData: map[string]string{"config": "no pod reads it"}}
+	secret := &corev1.Secret{Name: "muster-kubeconfig", StringData: map[string]string{"config": "no pod reads it"}}
 	if _, err := tools.Client.CoreV1().Secrets(namespace.Name).Create(t.Context(), secret, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}

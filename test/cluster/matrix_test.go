@@ -150,7 +150,7 @@ func (r row) migrateFlags() []string {
 func (r row) migrateUntil(step string, more ...string) {
 	r.Helper()
 	flags := append(r.migrateFlags(), more...)
-	for range strings.Fields(r.spec.Steps) {
+	for range strings.FieldsSeq(r.spec.Steps) {
 		c := r.muster(nil, append([]string{"migrate", "--yes"}, flags...)...)
 		code, output := c.wait(), strings.Join(strings.Fields(c.output()), " ")
 		switch flags = nil; { // the run remembers them

@@ -33,7 +33,7 @@ func (s *setup) userWithPrintedRoles(name string, flags ...string) (kubeconfig s
 func (s *setup) newUser(name string) (kubeconfig string) {
 	s.Helper()
 	accounts := s.kube.Client.CoreV1().ServiceAccounts("shop")
-	if _, err := accounts.Create(s.Context(), &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{}); err != nil {
+	if _, err := accounts.Create(s.Context(), &corev1.ServiceAccount{Name: name}, metav1.CreateOptions{}); err != nil {
 		s.Fatal(err)
 	}
 	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: new(int64(24 * 60 * 60))}}

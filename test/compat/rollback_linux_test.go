@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/cluster/addons"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
@@ -173,7 +172,7 @@ func (w *workdir) undoCiliumMTU(mtu string) drift.Change {
 	edited["data"].(map[string]any)["mtu"] = mtu
 	edited["metadata"].(map[string]any)["managedFields"] = decode[any](w, `[{"manager": "kubectl-edit", "operation": "Update", "fieldsV1": {"f:data": {"f:mtu": {}}}}]`)
 	cilium := addondiff.Addon{
-		Addon:   addons.Addon{Name: "cilium"},
+		Name:    "cilium",
 		Objects: []addondiff.Object{original},
 		Live:    map[addondiff.ID]addondiff.Object{edited.ID(): edited},
 	}

@@ -160,7 +160,7 @@ func (c *cluster) kubeletAPIAddress(i *vpc.Instance) netip.Addr {
 // createUnfitPod binds a pod to a Node that its selector does not match.
 func (c *cluster) createUnfitPod(name string, i *vpc.Instance) *corev1.Pod {
 	pod, err := c.kube.CoreV1().Pods("default").Create(c.Context(), &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Name: name,
 		Spec: corev1.PodSpec{
 			NodeName: i.ID, NodeSelector: map[string]string{corev1.LabelHostname: "another"}, AutomountServiceAccountToken: new(false),
 			Containers: []corev1.Container{{Name: "never", Image: "never"}},

@@ -64,7 +64,7 @@ func agentPod(image, node string) *corev1.Pod {
 		return corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path}}
 	}
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "muster-agent"},
+		Name: "muster-agent",
 		Spec: corev1.PodSpec{
 			NodeName: node, HostNetwork: true, AutomountServiceAccountToken: new(false),
 			Containers: []corev1.Container{{
@@ -82,7 +82,7 @@ func agentPod(image, node string) *corev1.Pod {
 			Volumes: []corev1.Volume{
 				{Name: "config", VolumeSource: hostPath("/agent-image/node.yaml")},
 				{Name: "ca", VolumeSource: hostPath("/srv/kubernetes/ca.crt")},
-				{Name: "state", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+				{Name: "state", EmptyDir: &corev1.EmptyDirVolumeSource{}},
 			},
 		},
 	}

@@ -124,8 +124,8 @@ func (c *cluster) checkWebhookDecides() error {
 // submitPod takes a pod through admission. It is a dry run, so that Muster finds no pods of the test's.
 func submitPod(ctx context.Context, client typed.Client, namespace string, labels map[string]string) error {
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "submitted", Labels: labels},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "registry.test/web:1.0"}}},
+		Name: "submitted", Labels: labels,
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "registry.test/web:1.0"}}},
 	}
 	_, err := client.CoreV1().Pods(namespace).Create(ctx, pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 	return err

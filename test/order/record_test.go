@@ -94,11 +94,11 @@ func (u untouched) readManifest(t *testing.T, replacements []string) (name strin
 // clustersOfOperators returns clusters with the features that operators use, as their public manifests and reports show.
 func clustersOfOperators() []untouched {
 	all := []untouched{
-		{variant: variant{name: "flatcar", of: smallestCluster}, prepare: addFlatcarImage},
-		{variant: variant{name: "operator-shop"}, file: "shop.yaml", prepare: addSharedNetwork, secret: "encryptionconfig"},
+		{name: "flatcar", of: smallestCluster, prepare: addFlatcarImage},
+		{name: "operator-shop", file: "shop.yaml", prepare: addSharedNetwork, secret: "encryptionconfig"},
 	}
 	for name := range strings.FieldsSeq("bastion benchmarks internal irsa notebooks old-classic spot warm") {
-		all = append(all, untouched{variant: variant{name: "operator-" + name}, file: name + ".yaml"})
+		all = append(all, untouched{name: "operator-" + name, file: name + ".yaml"})
 	}
 	return all
 }

@@ -22,12 +22,12 @@ func describeInstall(s sources) string {
 	r := s.recommended
 
 	if r.Commit == "" {
-		return "No commit has yet passed all " + tests + ". With Go 1.26 or later, this line installs the newest.\n" + version + "main\n"
+		return "No commit has yet passed all " + tests + ". With Go 1.27 or later, this line installs the newest.\n" + version + "main\n"
 	}
 
-	text := "With Go 1.26 or later, install the newest commit on whose code all " + tests + " have passed.\n" + version + r.Commit + "\n"
+	text := "With Go 1.27 or later, install the newest commit on whose code all " + tests + " have passed.\n" + version + r.Commit + "\n"
 	if len(r.NotRepeated) > 0 {
-		text = "With Go 1.26 or later, install this commit. " + version + r.Commit + "\n\n" +
+		text = "With Go 1.27 or later, install this commit. " + version + r.Commit + "\n\n" +
 			fmt.Sprintf("Of the %d %s, these passed before its last fixes and were not repeated:\n%s.\n",
 				len(r.Passed)+len(r.NotRepeated), tests, s.countByNodes(r.NotRepeated))
 	}

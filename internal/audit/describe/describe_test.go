@@ -356,7 +356,7 @@ func TestWhetherNodesJoinIsTheAuditsWord(t *testing.T) {
 	broken := audit.Verdict{Joinable: audit.DoesNotJoin, Evidence: []audit.Link{{Name: audit.LinkHash, State: audit.Broken, Detail: "nodeup refuses it"}}}
 	f := facts()
 	f.Verdicts = []audit.Group{
-		{Name: "control-plane-a", Verdict: audit.Verdict{Joinable: audit.Joins}},
+		{Name: "control-plane-a", Joinable: audit.Joins},
 		{Name: "nodes-a", Verdict: broken, Reboots: []audit.Reboot{{Instances: []string{"i-2"}, Verdict: broken}}},
 	}
 	want := []string{

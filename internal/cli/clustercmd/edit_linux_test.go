@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
 
@@ -44,7 +43,7 @@ func TestAnInterruptLosesNoTextOfAnEditor(t *testing.T) {
 	var errs bytes.Buffer
 	ended := make(chan error)
 	go func() {
-		o := editOptions{Flags: statestore.Flags{State: "file://" + dir, Name: "atlas.k8s.local"}, yes: true}
+		o := editOptions{State: "file://" + dir, Name: "atlas.k8s.local", yes: true}
 		ended <- runEdit(ctx, console.Streams{In: strings.NewReader(""), Out: &bytes.Buffer{}, Err: &errs}, o, func(c *store.Cluster) (store.Object, error) { return c.Spec, nil })
 	}()
 	if _, err := os.ReadFile(open); err != nil { // until the editor is open

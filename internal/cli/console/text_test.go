@@ -48,7 +48,7 @@ func TestRowsFitEightyColumnsWithoutBrokenWords(t *testing.T) {
 				t.Errorf("%s: %d columns: %s", name, len(line)-1, line)
 			}
 		}
-		for _, word := range strings.Fields(long) {
+		for word := range strings.FieldsSeq(long) {
 			if strings.Count(b.String(), word) < 1 {
 				t.Errorf("%s: %q is broken:\n%s", name, word, b.String())
 			}

@@ -185,7 +185,7 @@ func (o *clusterFlags) migrateCluster(ctx context.Context, m wave.Cluster, progr
 		cmd.Env = append(cmd.Env, "KUBECONFIG="+o.kubeconfig) // for kops and gates
 	}
 	err = subprocess.Run(ctx, cmd, cleanupTimeout)
-	if exit := new(exec.ExitError); errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return exitError(exit.ExitCode(), cmp.Or(complaint, "muster reconcile: "+exit.Error()))
 	}
 	return err

@@ -12,7 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/rehearse"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -91,7 +90,7 @@ func rehearseCluster(ctx context.Context, s console.Streams, o rehearseOptions, 
 	}
 	in.Now = time.Now()
 	audited := audit.Run(in, nil)
-	one := rehearsalTarget{Config: rehearse.Config{File: flags.State, Cluster: seen.Spec, Plan: &chosen, Audit: &audited, Mesh: lab.KopsMeshOf(seen.Spec)}}
+	one := rehearsalTarget{File: flags.State, Cluster: seen.Spec, Plan: &chosen, Audit: &audited, Mesh: lab.KopsMeshOf(seen.Spec)}
 	if atRisk := audited.NodesAtRisk(); len(atRisk) > 0 {
 		one.onFail = shell.Command("muster explain %s", atRisk[0].ID)
 	}

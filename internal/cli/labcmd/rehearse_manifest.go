@@ -7,7 +7,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/rehearse"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -64,7 +63,7 @@ func (o *rehearseOptions) planOf(ctx context.Context, s console.Streams, m conso
 // manifestTarget returns the cluster that a plan is about: one that kOps made of the
 // manifest, or the lab that muster lab up makes of it.
 func manifestTarget(m console.Manifest, pl plan.Plan) rehearsalTarget {
-	one := rehearsalTarget{Config: rehearse.Config{File: m.Name, Cluster: m.Spec, Plan: &pl, Mesh: lab.MeshOf(m.Spec)}}
+	one := rehearsalTarget{File: m.Name, Cluster: m.Spec, Plan: &pl, Mesh: lab.MeshOf(m.Spec)}
 	if pl.Problem.Via == plan.Lab {
 		return one
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func TestTheOperatorsDecisionsStayOnTheScreenWithTheQuestion(t *testing.T) {
-	account := runstate.Account{Decisions: runstate.Decisions{GivenUp: []runstate.Decision{{Subject: "ConfigMap/kube-system/cilium-config", Field: "data.mtu"}}}}
+	account := runstate.Account{GivenUp: []runstate.Decision{{Subject: "ConfigMap/kube-system/cilium-config", Field: "data.mtu"}}}
 	m := new(migration)
 	m.accept = "accept.yaml"
 	cautions := []caution{m.cautionAboutDecisions(account)}

@@ -146,7 +146,7 @@ func (o *reconcileOptions) agreeToDownload(ctx context.Context, s console.Stream
 
 // downloadKops downloads a binary into the cache, and shows the progress on a terminal.
 func downloadKops(ctx context.Context, s console.Streams, cache download.Cache, version string) (path string, err error) {
-	bar := live.Bar{Label: "kOps " + version, Screen: live.Screen{Out: console.Redrawing(s.Err)}}
+	bar := live.Bar{Label: "kOps " + version, Out: console.Redrawing(s.Err)}
 	binary, err := cache.Get(ctx, version, bar.Show)
 	bar.Clear()
 

@@ -103,7 +103,7 @@ func (m *migration) proposeOrAsk(ctx context.Context, seen *observe.Cluster, v v
 	}
 
 	v.Plan.BinaryVersion = daemon.Version()
-	unbegun := runner.History{Plan: plan.NewFile(v.Plan, v.Facts), Position: runner.Position{Runs: runs}}
+	unbegun := runner.History{Plan: plan.NewFile(v.Plan, v.Facts), Runs: runs}
 	return m.propose(ctx, seen, v, unbegun, missing)
 }
 

@@ -49,7 +49,7 @@ func TestNoQuestionTakesWhatWasTypedBeforeIt(t *testing.T) {
 			return f.restored, err
 		}},
 		{`without a backup`, func(ctx context.Context, m *migration) (bool, error) {
-			file := plan.File{ID: "0123456789abcdef", Plan: plan.Plan{Problem: plan.Problem{Cluster: "lyra.k8s.local"}}}
+			file := plan.File{ID: "0123456789abcdef", Problem: plan.Problem{Cluster: "lyra.k8s.local"}}
 			return question.DespiteMissingBackup(ctx, m.s, new(mem.Store), file, plan.Planned{ID: plan.StepRollControlPlane})
 		}},
 		{`write this`, func(ctx context.Context, m *migration) (bool, error) { return statestore.Confirm(ctx, m.s, false) }},

@@ -46,7 +46,7 @@ func startedWith(t *testing.T, args ...string) (history, *reconcileOptions) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := history{History: runner.History{Starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: o.flags.save(readLocalFlags(plan.File{ID: "0123"}))}}}}
+	h := history{Starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: o.flags.save(readLocalFlags(plan.File{ID: "0123"}))}}}
 	h.Status.Pass.Direction = journal.Forward
 	return h, o
 }
@@ -161,7 +161,7 @@ func TestSecretsAndCommandsStayOutOfTheJournalAndAreAskedForAgain(t *testing.T) 
 
 func TestACommandInTheJournalIsNotRun(t *testing.T) {
 	newMachine(t)
-	h := history{History: runner.History{Starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: []journal.Flag{{Name: "gate-exec", Values: []string{"up=true"}}}}}}}
+	h := history{Starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: []journal.Flag{{Name: "gate-exec", Values: []string{"up=true"}}}}}}
 	if _, gates, _, err := start(t, h, journal.Forward); err == nil || len(gates) > 0 {
 		t.Errorf("%d checks, %v; want a refusal", len(gates), err)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -142,7 +141,7 @@ func TestADryRunShowsTheSpecsDiff(t *testing.T) {
 }
 
 func TestALabIsNamedAsAShellTakesIt(t *testing.T) {
-	f := runFlags{RunTarget: statestore.RunTarget{Dir: "my lab"}}
+	f := runFlags{Dir: "my lab"}
 	if got, want := f.Shell().Args().String(), "--dir 'my lab'"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

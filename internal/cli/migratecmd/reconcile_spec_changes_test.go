@@ -11,7 +11,7 @@ import (
 )
 
 func planThatSetsNoneSecond() plan.File {
-	return plan.File{Plan: plan.Plan{Steps: []plan.Planned{{ID: plan.StepExpose}, {ID: plan.StepSetNone}, {ID: plan.StepUpdateWorkers}}}}
+	return plan.File{Steps: []plan.Planned{{ID: plan.StepExpose}, {ID: plan.StepSetNone}, {ID: plan.StepUpdateWorkers}}}
 }
 
 func TestOnlyARunThatEditedTheSpecEndsWithAReminder(t *testing.T) {

@@ -60,7 +60,7 @@ func (r *terminalRun) stopIn(state runstate.ClusterState, err error) {
 
 var withoutItsNode = &roll.AbsenceError{
 	Why:      "a workload cannot run without its old node",
-	Absences: []roll.Absence{{Failure: roll.Failure{Subject: "StatefulSet shop/db"}, IgnorePod: "shop/statefulset/db"}},
+	Absences: []roll.Absence{{Subject: "StatefulSet shop/db", IgnorePod: "shop/statefulset/db"}},
 }
 
 const (

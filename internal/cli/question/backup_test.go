@@ -43,7 +43,7 @@ func TestOnlyARecentBackupSparesTheQuestion(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			why, fix := MissingBackup(t.Context(), st, plan.File{Plan: plan.Plan{Problem: plan.Problem{Cluster: name}}}, plan.Planned{ID: tt.step})
+			why, fix := MissingBackup(t.Context(), st, plan.File{Problem: plan.Problem{Cluster: name}}, plan.Planned{ID: tt.step})
 			if (why == "") != (tt.wantWhy == "") || !strings.Contains(why, tt.wantWhy) || !strings.Contains(fix, tt.wantFix) {
 				t.Errorf("got %q and %q; want %q and %q", why, fix, tt.wantWhy, tt.wantFix)
 			}

@@ -349,8 +349,7 @@ func takeAway(t *testing.T, data []byte, path Path) {
 	t.Helper()
 	left, err := Edit(data, Remove(path))
 	if err != nil {
-		var refused *Error
-		if !errors.As(err, &refused) {
+		if _, ok := errors.AsType[*Error](err); !ok {
 			t.Errorf("remove %s: %v", path, err)
 		}
 		return

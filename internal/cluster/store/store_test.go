@@ -3,6 +3,7 @@ package store_test
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -57,9 +58,7 @@ func atlas(t *testing.T, changes map[string]string) store.Store {
 		"boreas.k8s.local/config":                config,
 		"boreas.k8s.local/muster/journal/000001": "x",
 	}
-	for key, data := range changes {
-		objects[key] = data
-	}
+	maps.Copy(objects, changes)
 	for key, data := range objects {
 		if data == "" {
 			continue
@@ -152,8 +151,7 @@ func TestASpecUnderAnotherNameIsAnError(t *testing.T) {
 func TestMissingClusterErrorSuggestsAFix(t *testing.T) {
 	for _, name := range []string{"chaos.k8s.local", "not-a-cluster", "../x", "a/b", ""} {
 		_, err := store.Read(t.Context(), atlas(t, nil), name)
-		var storeErr *store.Error
-		if !errors.As(err, &storeErr) {
+		if _, ok := errors.AsType[*store.Error](err); !ok {
 			t.Errorf("%q: %v, want a fault", name, err)
 		}
 	}

@@ -155,8 +155,7 @@ type fields struct {
 // fieldsOf returns the YAML names and the types of the exported fields of struct t.
 func fieldsOf(t reflect.Type) fields {
 	all := fields{types: make(map[string]reflect.Type)}
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		if !f.IsExported() {
 			continue
 		}

@@ -82,10 +82,10 @@ func New(f wave.File, cfg Config) (Manifest, error) {
 	}
 	return Manifest{
 		Waves: &corev1.ConfigMap{
-			TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"}, ObjectMeta: meta,
+			APIVersion: "v1", Kind: "ConfigMap", ObjectMeta: meta,
 			Immutable: new(true), BinaryData: map[string][]byte{wavesKey: packed},
 		},
-		Job: &batchv1.Job{TypeMeta: metav1.TypeMeta{APIVersion: "batch/v1", Kind: "Job"}, ObjectMeta: meta, Spec: spec},
+		Job: &batchv1.Job{APIVersion: "batch/v1", Kind: "Job", ObjectMeta: meta, Spec: spec},
 	}, nil
 }
 
@@ -124,7 +124,7 @@ func (cfg Config) podSpec(f wave.File, configMap string) corev1.PodSpec {
 		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: name, VolumeSource: from})
 		c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: name, MountPath: path})
 	}
-	mount("waves", wavesDir, corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: configMap}}})
+	mount("waves", wavesDir, corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{Name: configMap}})
 	mount("tmp", "/tmp", corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}})
 	if slices.ContainsFunc(f.Clusters(), func(m wave.Cluster) bool { return m.Lab == "" }) {
 		mount("kubeconfig", kubeconfigDir, corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: cfg.KubeconfigSecret, DefaultMode: new(int32(0o440))}})
@@ -151,7 +151,7 @@ func (cfg Config) container(f wave.File) corev1.Container {
 		c.Args = append(c.Args, strings.ReplaceAll(arg, "$", "$$")) // the kubelet expands $(NAME)
 	}
 	if cfg.EnvSecret != "" {
-		c.EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: cfg.EnvSecret}}}}
+		c.EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{Name: cfg.EnvSecret}}}
 	}
 	return c
 }

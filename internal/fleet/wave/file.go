@@ -130,7 +130,7 @@ func Read(ctx context.Context, where string, data []byte) (File, error) {
 		for i, m := range w.Clusters {
 			docs = docs[1:]
 			p, err := plan.ReadRecorded(ctx, where, []byte(docs[0]), m.Name)
-			if bad := new(plan.FileError); errors.As(err, &bad) {
+			if bad, ok := errors.AsType[*plan.FileError](err); ok {
 				return invalid("the plan of %s: %s", m.Name, bad.What)
 			}
 			if err := errors.Join(err, ctx.Err()); err != nil {

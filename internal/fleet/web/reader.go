@@ -84,7 +84,7 @@ func (r *reader) readFleetAndLabs(ctx context.Context) error {
 		b.waves[url] = controls[0]
 	}
 	for _, name := range labs {
-		lab := &clusterState{Row: inventory.Row{Name: name, Store: url, Status: inventory.Unknown, Blocker: "labs are not audited"}, lab: true}
+		lab := &clusterState{Name: name, Store: url, Status: inventory.Unknown, Blocker: "labs are not audited", lab: true}
 		b.clusters[lab.id()] = cmp.Or(b.clusters[lab.id()], lab)
 	}
 	return nil

@@ -152,5 +152,5 @@ func get(entries []legacy.Entry, key string) (legacy.Record, bool) {
 }
 
 func entry(key, value string, version uint64) legacy.Entry {
-	return legacy.Entry{Key: key, Record: legacy.Record{Value: value, Version: version}}
+	return legacy.Entry{Key: key, Value: value, Version: version}
 }

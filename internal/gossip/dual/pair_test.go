@@ -132,8 +132,7 @@ func TestOneThatFailsIsTriedAgainWhileTheOtherGoesOn(t *testing.T) {
 		if primary.made() != 1 {
 			t.Errorf("made %d times", primary.made())
 		}
-		time.Sleep(4*time.Second + time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(4*time.Second + time.Millisecond)
 		status = p.Status()
 		if primary.made() != 2 || status[0].Err != nil || status[0].Failures != 3 {
 			t.Errorf("made %d times, status %+v", primary.made(), status)
@@ -158,8 +157,7 @@ func TestRetriesGrowRarerUpToAMinuteAndAnewAfterARunOfOne(t *testing.T) {
 			start, made := time.Now(), primary.made()
 			primary.last().end <- errors.New("lost")
 			for primary.made() == made {
-				time.Sleep(time.Second)
-				synctest.Wait()
+				synctest.Sleep(time.Second)
 			}
 			waits = append(waits, time.Since(start))
 		}

@@ -38,7 +38,7 @@ func TestTheAddressInTheMachinesNetworkIsAdvertised(t *testing.T) {
 		"the first of IPv6 if there is no other": {"fd00::1/64 fd00::2/64", "fd00::1"},
 	} {
 		var all []netip.Prefix
-		for _, text := range strings.Fields(tc.all) {
+		for text := range strings.FieldsSeq(tc.all) {
 			all = append(all, netip.MustParsePrefix(text))
 		}
 		if got := pickAddr(all); got.String() != tc.want {

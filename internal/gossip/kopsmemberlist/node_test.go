@@ -249,7 +249,7 @@ func TestTwoWritesBeforeAnybodyIsHeardWin(t *testing.T) {
 	inLab(t, func(t *testing.T, lab *lab) {
 		peers := lab.startN(3)
 		// Stored with a version ahead of every clock here.
-		ahead := legacy.Entry{Key: apiKey, Record: legacy.Record{Value: "10.0.0.1", Version: uint64(time.Now().Add(time.Hour).Unix())}}
+		ahead := legacy.Entry{Key: apiKey, Value: "10.0.0.1", Version: uint64(time.Now().Add(time.Hour).Unix())}
 		for _, p := range peers {
 			p.handleMessage(func(now time.Time) outcome { out, _ := p.shared.merge(legacy.Append(nil, ahead)); return out })
 		}

@@ -143,8 +143,8 @@ func TestReadGivesUpAtItsDeadline(t *testing.T) {
 
 func TestReadReportsTiesWithinOneState(t *testing.T) {
 	var b sharedState
-	one := legacy.Entry{Key: apiKey, Record: legacy.Record{Value: "10.0.0.1", Version: 5}}
-	other := legacy.Entry{Key: apiKey, Record: legacy.Record{Value: "10.0.0.2", Version: 5}}
+	one := legacy.Entry{Key: apiKey, Value: "10.0.0.1", Version: 5}
+	other := legacy.Entry{Key: apiKey, Value: "10.0.0.2", Version: 5}
 	for _, e := range []legacy.Entry{one, other} {
 		if _, err := b.merge(legacy.Append(nil, e)); err != nil {
 			t.Fatal(err)
@@ -153,7 +153,7 @@ func TestReadReportsTiesWithinOneState(t *testing.T) {
 	if diff := cmp.Diff([]legacy.Tie{{Local: one, Remote: other}}, b.tiesSortedByKey()); diff != "" {
 		t.Errorf("ties (-want +got):\n%s", diff)
 	}
-	if _, err := b.merge(legacy.Append(nil, legacy.Entry{Key: apiKey, Record: legacy.Record{Value: "10.0.0.2", Version: 6}})); err != nil {
+	if _, err := b.merge(legacy.Append(nil, legacy.Entry{Key: apiKey, Value: "10.0.0.2", Version: 6})); err != nil {
 		t.Fatal(err)
 	}
 	if ties := b.tiesSortedByKey(); len(ties) != 0 {

@@ -25,7 +25,7 @@ func TestWhatOneMemberHearsAllHaveInASecond(t *testing.T) {
 					peers[0].fill(t)
 				}
 				time.Sleep(time.Minute)
-				state := legacy.Append(nil, append(peers[0].State(), legacy.Entry{Key: apiKey, Record: legacy.Record{Value: "10.0.0.9", Version: uint64(time.Now().Unix())}})...)
+				state := legacy.Append(nil, append(peers[0].State(), legacy.Entry{Key: apiKey, Value: "10.0.0.9", Version: uint64(time.Now().Unix())})...)
 				delegate{peers[7].Node}.NotifyMsg(wire.AppendPart(nil, wire.Part{Key: legacy.Channel, Data: state}))
 				took := lab.until(5*time.Second, "all hold it", func() bool {
 					return all(peers, func(p *peer) bool { return p.has(apiKey, "10.0.0.9") })

@@ -149,7 +149,7 @@ func TestGossipIsReadAndSentAsCaptured(t *testing.T) {
 		time.Sleep(time.Second)
 		raw.join(addrOf(0))
 
-		heard := legacy.Entry{Key: apiKey, Record: legacy.Record{Value: "10.0.0.1", Version: 1795395362}}
+		heard := legacy.Entry{Key: apiKey, Value: "10.0.0.1", Version: 1795395362}
 		state := legacy.Append(nil, heard)
 		message := fmt.Sprintf("08 0a03 646e73 12%02x %x", len(state), state)
 		raw.packet(addrOf(0), fmt.Sprintf("0c %08x ", crc32.ChecksumIEEE(unhex(t, message))), message)
@@ -207,7 +207,7 @@ func TestAMalformedMemberIsDroppedAndTheRestGoesOn(t *testing.T) {
 		peers := lab.startN(3)
 		raw := lab.raw(capturedName, capturedAddr)
 		raw.join(addrOf(0))
-		good := fmt.Sprintf("%x", legacy.Append(nil, legacy.Entry{Key: "k", Record: legacy.Record{Value: "v", Version: 1}}))
+		good := fmt.Sprintf("%x", legacy.Append(nil, legacy.Entry{Key: "k", Value: "v", Version: 1}))
 		for _, message := range []string{
 			"", "ff", "0a", "0a05 646e73", "0a03 646e73 12ff", "0a03 646e73 1203 0a0161", // no part, or no state in it
 			"0a03 646e73 12" + fmt.Sprintf("%02x", len(good)/2+2) + good + "0a7f", // a good record before a broken one

@@ -33,7 +33,7 @@ type rawEntry struct {
 }
 
 func (e rawEntry) entry() Entry {
-	return Entry{Key: string(e.key), Record: Record{Value: string(e.data), Tombstone: e.tombstone, Version: e.version}}
+	return Entry{Key: string(e.key), Value: string(e.data), Tombstone: e.tombstone, Version: e.version}
 }
 
 // scan calls visit for each entry of an encoded state. It allocates nothing that grows with the message. A repeated

@@ -51,10 +51,8 @@ func ParseKey(s string) (Key, error) {
 	if len(tokens) != 4 || tokens[0] != "dns" {
 		return Key{}, fmt.Errorf("key %q is not of the form dns/<zone>/<type>/<name>", s)
 	}
-	for _, t := range tokens[1:] {
-		if t == "" {
-			return Key{}, fmt.Errorf("key %q has an empty part", s)
-		}
+	if slices.Contains(tokens[1:], "") {
+		return Key{}, fmt.Errorf("key %q has an empty part", s)
 	}
 	return Key{Zone: tokens[1], Type: tokens[2], Name: tokens[3]}, nil
 }

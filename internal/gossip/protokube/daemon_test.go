@@ -104,8 +104,7 @@ func TestTheBlockHasTheAcceptedAddresses(t *testing.T) {
 			if err := writer.Publish(key, value); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(time.Second) // versions count seconds
-			synctest.Wait()
+			synctest.Sleep(time.Second) // versions count seconds
 		}
 		expect := func(when, name string, want ...string) {
 			t.Helper()

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -185,10 +186,8 @@ func TestFlagsThatAreRefused(t *testing.T) {
 func TestEveryFlagStandsInTheHelp(t *testing.T) {
 	var p commandLine
 	p.flagSet().VisitAll(func(f *flag.Flag) {
-		for _, quiet := range klogFlags {
-			if f.Name == quiet {
-				return
-			}
+		if slices.Contains(klogFlags, f.Name) {
+			return
 		}
 		if !strings.Contains(usage, "--"+f.Name) && !strings.Contains(usage, " -"+f.Name+" ") {
 			t.Errorf("--%s is not in the help", f.Name)

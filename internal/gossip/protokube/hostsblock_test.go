@@ -132,7 +132,7 @@ func TestAWithdrawnServiceLeavesTheFileWhenItsRoomIsNeeded(t *testing.T) {
 	m := newTestNode(t)
 	b := newAddressTable(m.config("n1"), slog.New(slog.DiscardHandler))
 	service := func(i int) legacy.Entry {
-		return legacy.Entry{Key: fmt.Sprintf("dns/local/A/s%04d.t.k8s.local", i), Record: legacy.Record{Value: "10.0.0.1", Version: 1}}
+		return legacy.Entry{Key: fmt.Sprintf("dns/local/A/s%04d.t.k8s.local", i), Value: "10.0.0.1", Version: 1}
 	}
 	var all []legacy.Entry
 	for i := range 256 {

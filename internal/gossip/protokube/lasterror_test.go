@@ -36,8 +36,7 @@ func TestAnErrorOfTheZoneMarkerIsShownWhileItLasts(t *testing.T) {
 			t.Errorf("not among the problems: %q", d.report().Problems)
 		}
 		o.refuse(nil)
-		time.Sleep(2 * refreshInterval)
-		synctest.Wait()
+		synctest.Sleep(2 * refreshInterval)
 		if problem() {
 			t.Errorf("still a problem once it was published: %q", d.report().Problems)
 		}
@@ -46,8 +45,7 @@ func TestAnErrorOfTheZoneMarkerIsShownWhileItLasts(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.refuse(errors.New("the version is at its limit"))
-		time.Sleep(2 * refreshInterval)
-		synctest.Wait()
+		synctest.Sleep(2 * refreshInterval)
 		if !problem() {
 			t.Errorf("not among the problems when it came back: %q", d.report().Problems)
 		}

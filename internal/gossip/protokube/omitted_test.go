@@ -42,8 +42,7 @@ func TestAServerThatTheRecordLacksStaysWhileItAnswers(t *testing.T) {
 			if err := writer.Publish(testKey.String(), step.record); err != nil {
 				t.Error(err)
 			}
-			time.Sleep(step.wait)
-			synctest.Wait()
+			synctest.Sleep(step.wait)
 			if got := m.lookup(t, testName); !slices.Equal(got, step.want) {
 				t.Errorf("step %d: the block has %v; want %v", i, got, step.want)
 			}

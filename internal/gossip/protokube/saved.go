@@ -95,7 +95,7 @@ func readSaved(path string) (savedState, error) {
 	saved := savedState{node: content[savedNodeKey], cluster: content[savedClusterKey], at: info.ModTime()}
 	for key, value := range content {
 		if key != savedNodeKey && key != savedClusterKey {
-			saved.entries = append(saved.entries, legacy.Entry{Key: key, Record: legacy.Record{Value: value}})
+			saved.entries = append(saved.entries, legacy.Entry{Key: key, Value: value})
 		}
 	}
 	return saved, nil

@@ -122,7 +122,7 @@ func TestStrangeButLegalFramesAreIgnored(t *testing.T) { // the list of what kOp
 		p.send(frame)
 	}
 	p.send(wire.Message{Tag: wire.Gossip, Channel: "dns", From: wire.NameOf("odd"),
-		Data: legacy.Append(nil, legacy.Entry{Key: "k", Record: legacy.Record{Value: "v", Version: 1}})}.Append(nil))
+		Data: legacy.Append(nil, legacy.Entry{Key: "k", Value: "v", Version: 1})}.Append(nil))
 	arrival(t, []*Node{node}, "k", "v", 5*time.Second)
 }
 

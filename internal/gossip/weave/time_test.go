@@ -273,8 +273,7 @@ func TestAnUnansweredDialDoesNotDelayOthers(t *testing.T) {
 				t.Error(err)
 			}
 		}()
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		if n.Stats().Links != 1 {
 			t.Error("not connected a second after the start")
 		}

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/addons"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
@@ -48,7 +47,7 @@ func TestWhichUnappliedAddonsStopARun(t *testing.T) {
 		"against a policy":               {refusal: forbidden, text: "policy.example.com"},
 		"against a policy, and needed":   {refusal: forbidden, marksNodes: true, text: "policy.example.com", stops: true},
 	} {
-		a := addondiff.Addon{Addon: addons.Addon{Name: "certificates"}, Behind: true, Overdue: c.overdue}
+		a := addondiff.Addon{Name: "certificates", Behind: true, Overdue: c.overdue}
 		manifest := issuer
 		if c.unhealthy {
 			manifest = strings.Replace(manifest, "READY", `"False"`, 1)

@@ -7,7 +7,6 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
-	"github.com/muster-dev/muster/internal/migrate/change/drift"
 	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/change/remedy"
 	"github.com/muster-dev/muster/internal/shell"
@@ -42,7 +41,7 @@ func TestKeepIsOfferedOnlyForAnEditThatCanBeMadeAgain(t *testing.T) {
 			t.Fatalf("%s: got %v, want one edit", what, remakes)
 		}
 
-		b := &remedy.Blocker{Change: drift.Change{AddonEdit: &a.Lost(next, nil)[0]}}
+		b := &remedy.Blocker{AddonEdit: &a.Lost(next, nil)[0]}
 		for _, remake := range remakes {
 			b.Remake = remake
 		}

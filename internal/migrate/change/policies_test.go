@@ -22,8 +22,8 @@ func TestARoleNeedsRoomForTheTemporaryPolicy(t *testing.T) {
 		}
 		c := &observe.Cluster{Spec: &cluster.Cluster{Name: "lyra.k8s.local"}, Cloud: seen}
 		r := planReview{
-			Migration: Migration{Seen: c, Plan: plan.Plan{Problem: plan.Problem{From: cluster.Gossip}}},
-			reviewer:  &Reviewer{Seen: c, Spec: c.Spec},
+			Seen: c, Plan: plan.Plan{Problem: plan.Problem{From: cluster.Gossip}},
+			reviewer: &Reviewer{Seen: c, Spec: c.Spec},
 		}
 		if full := r.fullRoles(preview.Result{}); len(full) > 0 {
 			t.Errorf("without a temporary policy: %+v", full)

@@ -21,10 +21,9 @@ func TestTheEditsOfOneObjectAreOneQuestion(t *testing.T) {
 		{"cilium", "nodeSelector"},
 		{"coredns", "containers [coredns] resources requests memory"},
 	} {
-		b := &remedy.Blocker{Change: drift.Change{
+		b := &remedy.Blocker{
 			Resource: preview.Resource{Action: preview.Modify, Type: "Deployment", Name: c.object}, Field: preview.Field{Name: c.path},
-			AddonEdit: &addondiff.Edit{Object: addondiff.ID{Kind: "Deployment", Name: c.object}, Path: strings.Fields(c.path), Today: "1Gi"},
-		}}
+			AddonEdit: &addondiff.Edit{Object: addondiff.ID{Kind: "Deployment", Name: c.object}, Path: strings.Fields(c.path), Today: "1Gi"}}
 		if edit, ok := (drift.Cluster{}).EditFor(b.Change, preview.Result{}); ok {
 			b.Fix = &remedy.Fix{Edit: &edit}
 		}
@@ -52,9 +51,9 @@ func TestTheEditsOfOneObjectAreOneQuestion(t *testing.T) {
 }
 
 func TestKeepingACorefileNamesTheFieldAndItsConsequence(t *testing.T) {
-	b := &remedy.Blocker{Change: drift.Change{AddonEdit: &addondiff.Edit{
+	b := &remedy.Blocker{AddonEdit: &addondiff.Edit{
 		Object: addondiff.ID{Kind: "ConfigMap", Name: "coredns"}, Path: []string{"data", "Corefile"}, Today: ".:53 {\n  forward . 10.9.0.53\n}\n",
-	}}}
+	}}
 	edit, _ := drift.Cluster{}.EditFor(b.Change, preview.Result{})
 	b.Fix = &remedy.Fix{Edit: &edit}
 

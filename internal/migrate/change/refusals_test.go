@@ -128,10 +128,10 @@ func (k refusingKops) migration() Migration {
 		return &kopsbin.Kops{Path: "kops", Version: version, State: "s3://kops-state", Start: k.start}
 	}
 	return Migration{
-		Options: Options{Store: st, Kops: binary("1.36.2"), OldKops: binary("1.35.1")},
-		Plan:    plan.Plan{Problem: plan.Problem{Cluster: wren, Cloud: cluster.AWS, From: cluster.Gossip, To: cluster.None, Via: plan.Kops}},
-		Seen:    seen,
-		Input:   audit.Input{Spec: seen.Spec, Manifest: seen.Features, Version: seen.Version},
+		Store: st, Kops: binary("1.36.2"), OldKops: binary("1.35.1"),
+		Plan:  plan.Plan{Problem: plan.Problem{Cluster: wren, Cloud: cluster.AWS, From: cluster.Gossip, To: cluster.None, Via: plan.Kops}},
+		Seen:  seen,
+		Input: audit.Input{Spec: seen.Spec, Manifest: seen.Features, Version: seen.Version},
 	}
 }
 

@@ -78,9 +78,9 @@ func TestABudgetThatAllowsNoEvictionTodayIsAWarning(t *testing.T) {
 	l, web := newLiveCluster(t), map[string]string{"app": "web"}
 	l.pods = []corev1.Pod{kubetest.RunningPod("shop", "web-0", "i-nodes", "web", web)}
 	l.budgets = []policyv1.PodDisruptionBudget{{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"},
-		Spec:       policyv1.PodDisruptionBudgetSpec{MinAvailable: new(intstr.FromInt32(1)), Selector: &metav1.LabelSelector{MatchLabels: web}},
-		Status:     policyv1.PodDisruptionBudgetStatus{ExpectedPods: 2, DesiredHealthy: 1, CurrentHealthy: 1},
+		Namespace: "shop", Name: "web",
+		Spec:   policyv1.PodDisruptionBudgetSpec{MinAvailable: new(intstr.FromInt32(1)), Selector: &metav1.LabelSelector{MatchLabels: web}},
+		Status: policyv1.PodDisruptionBudgetStatus{ExpectedPods: 2, DesiredHealthy: 1, CurrentHealthy: 1},
 	}}
 	wantShown(t, l.inspected(t, l), "MU728", "shop/web (1 of 2 pods healthy)")
 

@@ -142,7 +142,7 @@ func TestABudgetBlocksOnlyIfItCanNeverAllowANeededEviction(t *testing.T) {
 		"an outdated status":   {change: func(_ *liveCluster, b *budget, _ *pod) { b.Generation = 2 }, want: "Drains: "},
 		"two budgets that each allow it": {change: func(l *liveCluster, b *budget, _ *pod) {
 			b.Status.DisruptionsAllowed = 1
-			l.budgets = append(l.budgets, budget{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "all"}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}}})
+			l.budgets = append(l.budgets, budget{Namespace: "shop", Name: "all", Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}}})
 		}, want: "MU710: PodDisruptionBudgets shop/all and shop/web both cover pod web-0"},
 		"another namespace": {change: func(_ *liveCluster, _ *budget, p *pod) { p.Namespace = "other" }},
 		"no selector":       {change: func(_ *liveCluster, b *budget, _ *pod) { b.Spec.Selector = nil }},
@@ -165,9 +165,9 @@ func TestABudgetBlocksOnlyIfItCanNeverAllowANeededEviction(t *testing.T) {
 			l, web := newLiveCluster(t), map[string]string{"app": "web"}
 			p := kubetest.RunningPod("shop", "web-0", "i-nodes", "web", web)
 			b := budget{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"},
-				Spec:       policyv1.PodDisruptionBudgetSpec{MinAvailable: new(intstr.FromInt32(2)), Selector: &metav1.LabelSelector{MatchLabels: web}},
-				Status:     policyv1.PodDisruptionBudgetStatus{ExpectedPods: 2, DesiredHealthy: 2, CurrentHealthy: 2},
+				Namespace: "shop", Name: "web",
+				Spec:   policyv1.PodDisruptionBudgetSpec{MinAvailable: new(intstr.FromInt32(2)), Selector: &metav1.LabelSelector{MatchLabels: web}},
+				Status: policyv1.PodDisruptionBudgetStatus{ExpectedPods: 2, DesiredHealthy: 2, CurrentHealthy: 2},
 			}
 			if tt.change != nil {
 				tt.change(l, &b, &p)

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
@@ -40,10 +39,10 @@ func TestAVolumeOnANodesOwnDiskIsABlocker(t *testing.T) {
 			l.nodes[1].Labels = map[string]string{corev1.LabelHostname: "ip-10-0-0-1"}
 			l.pods = []corev1.Pod{kubetest.RunningPod("shop", "db-0", "i-nodes", "db", nil)}
 			claim := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "db-0-data"}
-			l.pods[0].Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: claim}}}
+			l.pods[0].Spec.Volumes = []corev1.Volume{{Name: "data", PersistentVolumeClaim: claim}}
 			v := volume{ClaimRef: &corev1.ObjectReference{Namespace: "shop", Name: claim.ClaimName}}
 			tt.change(l, &v)
-			l.persistentVolumes = []corev1.PersistentVolume{{ObjectMeta: metav1.ObjectMeta{Name: "disk"}, Spec: v}}
+			l.persistentVolumes = []corev1.PersistentVolume{{Name: "disk", Spec: v}}
 			l.wantReport(t, cluster.Hybrid, []string{"MU719", "not checked: PersistentVolumes"}, tt.want)
 		})
 	}

@@ -152,7 +152,7 @@ func collectionOf(namespace, resource string) string {
 }
 
 func (c realCluster) install(namespace string, a application) {
-	c.must(c.Client.CoreV1().Namespaces().Create(c.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, metav1.CreateOptions{}))
+	c.must(c.Client.CoreV1().Namespaces().Create(c.Context(), &corev1.Namespace{Name: namespace}, metav1.CreateOptions{}))
 	for resource, fields := range a.objects {
 		body, err := yaml.YAMLToJSON([]byte("{metadata: {name: app}, " + fields + "}"))
 		c.must(nil, err)
@@ -172,7 +172,7 @@ func (c realCluster) startPods(namespace string) (ready int) {
 			continue
 		}
 
-		c.must(nil, pods.Bind(c.Context(), &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: p.Name}, Target: corev1.ObjectReference{Name: "i-nodes"}}, metav1.CreateOptions{}))
+		c.must(nil, pods.Bind(c.Context(), &corev1.Binding{Name: p.Name, Target: corev1.ObjectReference{Name: "i-nodes"}}, metav1.CreateOptions{}))
 		running := `{"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}`
 		c.must(pods.Patch(c.Context(), p.Name, types.StrategicMergePatchType, []byte(running), metav1.PatchOptions{}, "status"))
 	}
@@ -184,7 +184,7 @@ func (c realCluster) startPods(namespace string) (ready int) {
 func (c realCluster) limit(namespace string, pods int64) {
 	quotas := c.Client.CoreV1().ResourceQuotas(namespace)
 	spec := corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{corev1.ResourcePods: *apiresource.NewQuantity(pods, apiresource.DecimalSI)}}
-	c.must(quotas.Create(c.Context(), &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "app"}, Spec: spec}, metav1.CreateOptions{}))
+	c.must(quotas.Create(c.Context(), &corev1.ResourceQuota{Name: "app", Spec: spec}, metav1.CreateOptions{}))
 
 	c.await("the full quota", func() bool {
 		quota, err := quotas.Get(c.Context(), "app", metav1.GetOptions{})

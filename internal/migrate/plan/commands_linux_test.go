@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/shell"
 	"github.com/muster-dev/muster/internal/testing/shelltest"
 )
 
@@ -39,7 +38,7 @@ func installFakePrograms(t *testing.T) string {
 func TestTheCommandsOfAStepStopAtTheFirstFailureAndHaveItsExitCode(t *testing.T) {
 	p, programs := viaTerraform(cluster.AWS, Balancer), installFakePrograms(t)
 	w := Workspace{
-		Target: shell.Target{State: "s3://state", Region: "us-test-1", Context: "prod $1"}, KopsBefore: "old_kops",
+		State: "s3://state", Region: "us-test-1", Context: "prod $1", KopsBefore: "old_kops",
 		Dir: "ada's infra/kops", Root: "ada's infra", Module: `module.kops["prod eu"]`,
 		Addresses: []netip.Addr{netip.MustParseAddr("172.20.0.9")}, Ports: []int{443, 3988, 4003}, Workers: []Worker{{"i-0a", "i-0a"}, {"i-0b", "a'; b"}},
 	}

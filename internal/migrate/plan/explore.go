@@ -91,7 +91,7 @@ func (e *explorer) explore(start State, from []uint64, steps []Step, all bool) (
 	e.current, e.next = e.current[:0], e.next[:0]
 	clear(e.index)
 	for _, k := range from {
-		e.enqueue(visit{point: point{state: k}, cause: noCause, parent: -1})
+		e.enqueue(visit{state: k, cause: noCause, parent: -1})
 	}
 	for head := 0; head < len(e.current) || len(e.next) > 0; head++ {
 		if head == len(e.current) {

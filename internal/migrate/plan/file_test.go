@@ -72,8 +72,7 @@ func TestUnusablePlanFileReportsWhatDiffers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Read(t.Context(), "plan.yaml", []byte(test.data), test.cluster)
-			var fail *FileError
-			if !errors.As(err, &fail) {
+			if _, ok := errors.AsType[*FileError](err); !ok {
 				t.Fatalf("error %v, want a FileError", err)
 			}
 			if !strings.Contains(err.Error(), test.want) {

@@ -46,8 +46,8 @@ func TestAModelWithOtherStatesOrStepsHasAnotherName(t *testing.T) {
 	var b strings.Builder
 	for i := range 64 {
 		state := reflect.ValueOf(stateOf(uint64(1) << i))
-		for field := range state.NumField() { // by position, so that a field may be renamed
-			fmt.Fprintf(&b, "%v ", state.Field(field))
+		for _, field := range state.Fields() { // by position, so that a field may be renamed
+			fmt.Fprintf(&b, "%v ", field)
 		}
 	}
 	for _, via := range Executors() {

@@ -45,7 +45,7 @@ func TestWhatNeverAnswersEndsAReconcileBeforeItBegins(t *testing.T) {
 		want time.Duration
 	}{
 		{"a state store", func(ctx context.Context) error {
-			file := plan.File{Plan: plan.Plan{Problem: plan.Problem{Via: plan.Kops, Cloud: cluster.AWS}}}
+			file := plan.File{Problem: plan.Problem{Via: plan.Kops, Cloud: cluster.AWS}}
 			_, err := Open(ctx, Request{Store: &silent{}, History: History{Plan: file}, Shell: shell.Target{Name: "atlas.k8s.local"}}, Backends{}, new(notes))
 			return err
 		}, storeTimeout},

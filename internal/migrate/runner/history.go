@@ -52,7 +52,7 @@ func ReadHistory(ctx context.Context, st store.Store, file plan.File) (History, 
 
 	record, err := runstate.Read(ctx, st, file.Problem.Cluster, runstate.RunID(file))
 	if errors.Is(err, store.ErrNotFound) {
-		return History{Plan: file, Position: Position{Runs: runs}}, nil
+		return History{Plan: file, Runs: runs}, nil
 	}
 	if err != nil {
 		return History{}, err

@@ -57,7 +57,7 @@ func withWorkerLog(t *testing.T, log string) *Runner {
 		t.Fatal(err)
 	}
 	workers := cloud.Group{Name: "nodes", Role: cluster.RoleNode, Instances: []cloud.Instance{{ID: "i-1", State: "running"}}}
-	file := plan.File{Plan: plan.Plan{Problem: problem.FromSpec(seen.Spec, kops.Release135, plan.Options{})}}
+	file := plan.File{Problem: problem.FromSpec(seen.Spec, kops.Release135, plan.Options{})}
 	return &Runner{
 		api: kube.Config{Kubeconfig: kubeconfig}, stored: seen, config: reconcile.Config{Plan: file, Shell: shell.Target{Name: name}, Store: st},
 		provider: fixedCloud{seen: &cloud.Observation{Cluster: name, Cloud: cluster.AWS, Groups: []cloud.Group{workers}}},

@@ -25,7 +25,7 @@ var (
 )
 
 func addrs(text string) (all []netip.Addr) {
-	for _, a := range strings.Fields(text) {
+	for a := range strings.FieldsSeq(text) {
 		all = append(all, netip.MustParseAddr(a))
 	}
 	return all

@@ -23,7 +23,7 @@ type TestConfig struct {
 // NewForTest is New with test hooks.
 func NewForTest(c TestConfig) *Balancer {
 	return newBalancer(settings{
-		Config: Config{Name: c.Name, Logger: c.Logger, OnDialFailure: c.OnDialFailure},
+		Name: c.Name, Logger: c.Logger, OnDialFailure: c.OnDialFailure,
 		kernel: c.Kernel, dial: c.Dial,
 		staggerDelay: c.StaggerDelay, helloTimeout: c.HelloTimeout, connectTimeout: c.ConnectTimeout,
 		serverDrainTimeout: c.MoveTimeout, shutdownTimeout: c.DrainTimeout,

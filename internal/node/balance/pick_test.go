@@ -27,22 +27,22 @@ func TestOrder(t *testing.T) {
 			[]candidate{{addr: a, load: 3}, {addr: b, load: 1}, {addr: c, load: 2}},
 			[]netip.AddrPort{b, c, a}},
 		{"a load balancer comes after the busiest server",
-			[]candidate{{addr: a, load: 900}, {addr: lb, serverClass: serverClass{balancer: true}}},
+			[]candidate{{addr: a, load: 900}, {addr: lb, balancer: true}},
 			[]netip.AddrPort{a, lb}},
 		{"a server after the load balancer is only a memory and stays there",
-			[]candidate{{addr: lb, serverClass: serverClass{balancer: true}, load: 5}, {addr: a}},
+			[]candidate{{addr: lb, balancer: true, load: 5}, {addr: a}},
 			[]netip.AddrPort{lb, a}},
 		{"a near server comes before an idle one that is not",
-			[]candidate{{addr: a, serverClass: serverClass{near: true}, load: 900}, {addr: b}},
+			[]candidate{{addr: a, near: true, load: 900}, {addr: b}},
 			[]netip.AddrPort{a, b}},
 		{"a near server that is suspect comes after all others",
-			[]candidate{{addr: a, serverClass: serverClass{near: true}, suspect: true}, {addr: b, load: 9}, {addr: lb, serverClass: serverClass{balancer: true}}},
+			[]candidate{{addr: a, near: true, suspect: true}, {addr: b, load: 9}, {addr: lb, balancer: true}},
 			[]netip.AddrPort{b, lb, a}},
 		{"an unchecked server comes after the busiest of those that work",
-			[]candidate{{addr: a, load: 900}, {addr: b, serverClass: serverClass{unchecked: true}}},
+			[]candidate{{addr: a, load: 900}, {addr: b, unchecked: true}},
 			[]netip.AddrPort{a, b}},
 		{"a suspect comes after the load balancer",
-			[]candidate{{addr: a, suspect: true}, {addr: b, load: 9}, {addr: lb, serverClass: serverClass{balancer: true}, load: 5}},
+			[]candidate{{addr: a, suspect: true}, {addr: b, load: 9}, {addr: lb, balancer: true, load: 5}},
 			[]netip.AddrPort{b, lb, a}},
 		{"suspects are never left out (k3s#10240)",
 			[]candidate{{addr: a, suspect: true, load: 1}, {addr: b, suspect: true}},
@@ -69,10 +69,10 @@ func TestOrderInvariantsForAllSets(t *testing.T) {
 		for g, n := range sizes {
 			for range n {
 				c := candidate{
-					addr:        addr(len(in)),
-					serverClass: serverClass{balancer: g == 2, near: g == 0, live: g < 2, unchecked: g == 4},
-					load:        rapid.IntRange(0, 3).Draw(t, "load"),
-					suspect:     rapid.Bool().Draw(t, "suspect"),
+					addr:     addr(len(in)),
+					balancer: g == 2, near: g == 0, live: g < 2, unchecked: g == 4,
+					load:    rapid.IntRange(0, 3).Draw(t, "load"),
+					suspect: rapid.Bool().Draw(t, "suspect"),
 				}
 				group[c.addr], place[c.addr], byAddr[c.addr] = g, len(in), c
 				in = append(in, c)

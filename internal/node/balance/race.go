@@ -346,12 +346,10 @@ func simplifyDialError(err error, took time.Duration) error {
 	if errors.As(err, &timeout) && timeout.Timeout() {
 		return fmt.Errorf("no response in %s", humanize.Duration(took))
 	}
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err
 	}
-	var file *fs.PathError
-	if errors.As(err, &file) {
+	if file, ok := errors.AsType[*fs.PathError](err); ok {
 		return file.Err
 	}
 	return err

@@ -305,8 +305,7 @@ func TestDuringAnOutageFewSearchAndAllAreJoinedOnceOneHasFound(t *testing.T) {
 				joined <- server
 			}()
 		}
-		time.Sleep(4 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(4 * time.Second)
 		// Sixteen of them, and each at most once a second.
 		if got, most := len(w.dialled()), 3*16*5; got > most {
 			t.Errorf("%d dials in 4 s, want at most %d", got, most)

@@ -18,7 +18,7 @@ func ReadKeyPair(certificate, key string) (*tls.Certificate, error) {
 			pair, err = present.Certificate()
 		}
 	}
-	if failed := (*os.PathError)(nil); errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*os.PathError](err); ok {
 		return nil, fmt.Errorf("%s: %w", failed.Path, failed.Err)
 	}
 	if err != nil {

@@ -121,7 +121,7 @@ func (c *Config) resolvePaths(dir string) {
 
 // withoutPath drops the path from a file error that will be prefixed with it.
 func withoutPath(err error) error {
-	if pe := (*os.PathError)(nil); errors.As(err, &pe) {
+	if pe, ok := errors.AsType[*os.PathError](err); ok {
 		return pe.Err
 	}
 	return err

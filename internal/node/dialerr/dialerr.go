@@ -33,8 +33,7 @@ var (
 
 // Classify reports whether a network error means a reply (such as a refusal), silence, or a lack of local resources.
 func Classify(err error) Meaning {
-	var errno syscall.Errno
-	if errors.As(err, &errno) {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		switch {
 		case slices.Contains(localErrnos, errno):
 			return LocalFailure

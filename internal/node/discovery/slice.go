@@ -196,8 +196,7 @@ func (r *SliceReader) recordFailure(err error) {
 }
 
 func errorWithoutURL(err error) (message string) {
-	var failed *url.Error
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*url.Error](err); ok {
 		return failed.Err.Error()
 	}
 	return err.Error()

@@ -151,7 +151,7 @@ func TestAWrongGuessCostsTheSameWhateverTheStoreHas(t *testing.T) {
 	store := &TokenStore{Path: filepath.Join(t.TempDir(), "tokens.json")}
 	f := storeFile{Version: 1}
 	for i := range maxTokens - 1 {
-		f.Tokens = append(f.Tokens, storedToken{TokenInfo: TokenInfo{ID: fmt.Sprintf("a%05d", i), Expires: time.Now().Add(time.Hour)}, SecretHash: strings.Repeat("b", 64)})
+		f.Tokens = append(f.Tokens, storedToken{ID: fmt.Sprintf("a%05d", i), Expires: time.Now().Add(time.Hour), SecretHash: strings.Repeat("b", 64)})
 	}
 	data, err := json.Marshal(f)
 	if err != nil {

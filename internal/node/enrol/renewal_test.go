@@ -209,8 +209,7 @@ func TestCertificatesThatAreDueAtOnceMakeNoHotLoop(t *testing.T) {
 			t.Fatal(err)
 		}
 		stop := runRenewal(t, creds, pipeClient(t, network, n.ca, "cp1:1"))
-		time.Sleep(20 * time.Minute)
-		synctest.Wait()
+		synctest.Sleep(20 * time.Minute)
 		if got := len(network.calls()); got > 21 || got < 10 {
 			t.Errorf("%d renewals in twenty minutes, want about one a minute", got)
 		}

@@ -147,7 +147,7 @@ func (s *TokenStore) Create(ttl time.Duration, node string, now time.Time) (Toke
 		}
 		hash := created.hash()
 		f.Tokens = append(f.Tokens, storedToken{
-			TokenInfo:  TokenInfo{ID: created.ID, Node: node, Created: now.UTC(), Expires: now.Add(ttl).UTC()},
+			ID: created.ID, Node: node, Created: now.UTC(), Expires: now.Add(ttl).UTC(),
 			SecretHash: hex.EncodeToString(hash[:]),
 		})
 		return nil

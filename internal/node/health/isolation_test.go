@@ -94,8 +94,7 @@ func TestWhatThisNodeLacksIsNoVerdict(t *testing.T) {
 		t.Run(lack.Error(), func(t *testing.T) {
 			bubbleOf(t, fleet, func(t *testing.T, n *network, c *health.Checker) {
 				n.change(first, func(s *server) { s.closes, s.fails = true, lack })
-				time.Sleep(20 * time.Second)
-				synctest.Wait()
+				synctest.Sleep(20 * time.Second)
 				if got := c.Results()[first]; got.Health != endpoint.Up {
 					t.Errorf("%s (%s), want up as before", got.Health, got.Reason)
 				}

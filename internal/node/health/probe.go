@@ -154,8 +154,7 @@ type probeFailure struct {
 // classifyError returns o with the kind and reason of a failed probe. Reasons contain nothing that differs from probe
 // to probe, so that a lasting error is logged once.
 func (o outcome) classifyError(f *probeFailure, limit time.Duration) outcome {
-	var verify *tls.CertificateVerificationError
-	if errors.As(f.err, &verify) {
+	if verify, ok := errors.AsType[*tls.CertificateVerificationError](f.err); ok {
 		o.kind, o.reason = wrongServer, humanize.Line("certificate: "+describeCertificateError(verify))
 		return o
 	}

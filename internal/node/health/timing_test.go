@@ -110,8 +110,7 @@ func TestVerdictComesInTime(t *testing.T) {
 			for offset := time.Duration(0); offset < time.Second; offset += 100 * time.Millisecond {
 				bubble(t, func(t *testing.T, n *network, c *health.Checker) {
 					n.change(first, func(s *server) { s.closes = true })
-					time.Sleep(2*time.Second + offset) // past the check under way when closes was set
-					synctest.Wait()
+					synctest.Sleep(2*time.Second + offset) // past the check under way when closes was set
 					n.change(first, tt.failIf)
 					took := becomes(t, c, tt.health)
 					longest = max(longest, took)
@@ -132,8 +131,7 @@ func TestServerThatVanishesUnderAKeptConnectionIsDownInTime(t *testing.T) {
 	var longest time.Duration
 	for offset := time.Duration(0); offset < time.Second; offset += 50 * time.Millisecond {
 		bubble(t, func(t *testing.T, n *network, c *health.Checker) {
-			time.Sleep(offset)
-			synctest.Wait()
+			synctest.Sleep(offset)
 			n.change(first, func(s *server) { s.vanished = true })
 			longest = max(longest, becomes(t, c, endpoint.Down))
 		})
@@ -153,8 +151,7 @@ func TestServersThatFallSilentTogetherAreDownTogether(t *testing.T) {
 	servers := []netip.AddrPort{first, netip.MustParseAddrPort("172.20.0.5:443"), netip.MustParseAddrPort("172.20.0.6:443")}
 	for offset := time.Duration(0); offset < time.Second; offset += 50 * time.Millisecond {
 		bubbleOf(t, servers, func(t *testing.T, n *network, c *health.Checker) {
-			time.Sleep(10*time.Second + offset) // their checks have drifted apart
-			synctest.Wait()
+			synctest.Sleep(10*time.Second + offset) // their checks have drifted apart
 			for _, a := range servers {
 				n.change(a, func(s *server) { s.vanished = true })
 			}
@@ -206,8 +203,7 @@ func TestTheFirstServerToReturnAfterATotalOutageIsSeenSooner(t *testing.T) {
 		bubble(t, func(t *testing.T, n *network, c *health.Checker) {
 			n.change(first, func(s *server) { s.vanished = true })
 			becomes(t, c, endpoint.Down)
-			time.Sleep(10*time.Second + offset)
-			synctest.Wait()
+			synctest.Sleep(10*time.Second + offset)
 			n.change(first, func(s *server) { s.vanished = false })
 			longest = max(longest, becomes(t, c, endpoint.Up))
 		})
@@ -232,8 +228,7 @@ func TestServerIsUpAgainAtTheNextCheck(t *testing.T) {
 func TestOneLostProbeMakesNothingDown(t *testing.T) {
 	bubble(t, func(t *testing.T, n *network, c *health.Checker) {
 		n.change(first, func(s *server) { s.swallow = 1 })
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Second)
 		n.change(first, func(s *server) {
 			if s.swallow != 0 || s.dials != 2 {
 				t.Errorf("%d requests left to lose and %d connections; want 0 and 2", s.swallow, s.dials)
@@ -249,8 +244,7 @@ func TestOneLostProbeMakesNothingDown(t *testing.T) {
 
 func TestConnectionIsKeptBetweenChecks(t *testing.T) {
 	bubble(t, func(t *testing.T, n *network, c *health.Checker) {
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		n.change(first, func(s *server) {
 			if s.dials != 1 || s.requests < 60 || s.requests > 70 {
 				t.Errorf("%d requests over %d connections in a minute; want 60 to 70 over 1", s.requests, s.dials)
@@ -267,8 +261,7 @@ func TestAServerThatIsNotInUseIsAskedEveryThirdTimeWhileItIsUp(t *testing.T) {
 		asked := func(in time.Duration) int {
 			var before, after int
 			n.change(first, func(s *server) { before = s.requests })
-			time.Sleep(in)
-			synctest.Wait()
+			synctest.Sleep(in)
 			n.change(first, func(s *server) { after = s.requests })
 			return after - before
 		}
@@ -297,8 +290,7 @@ func TestAServerThatComesIntoUseIsWatchedAsAnyOther(t *testing.T) {
 		var used atomic.Bool
 		cfg := health.Config{Unused: func(netip.AddrPort) bool { return !used.Load() }}
 		bubbleWith(t, cfg, []netip.AddrPort{first}, func(t *testing.T, n *network, c *health.Checker) {
-			time.Sleep(offset)
-			synctest.Wait()
+			synctest.Sleep(offset)
 			used.Store(true)
 			n.change(first, func(s *server) { s.vanished = true })
 			longest = max(longest, becomes(t, c, endpoint.Down))
@@ -349,8 +341,7 @@ func TestAServerThatAnswersOtherClientsIsNotDownWhenAProbeTimesOut(t *testing.T)
 func TestServerThatClosesIdleConnectionsIsNotDown(t *testing.T) {
 	bubble(t, func(t *testing.T, n *network, c *health.Checker) {
 		n.change(first, func(s *server) { s.closes = true })
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		n.change(first, func(s *server) {
 			if s.dials < 50 {
 				t.Errorf("%d connections in a minute, want a new one for each check", s.dials)
@@ -389,8 +380,7 @@ func TestReportedServerIsDownWithoutWaitingForTheInterval(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cfg := health.Config{Unused: func(netip.AddrPort) bool { return unused }}
 			bubbleWith(t, cfg, []netip.AddrPort{first}, func(t *testing.T, n *network, c *health.Checker) {
-				time.Sleep(300 * time.Millisecond)
-				synctest.Wait()
+				synctest.Sleep(300 * time.Millisecond)
 				n.change(first, func(s *server) { s.refuses = true })
 				c.Report(first, errors.New("connection refused"))
 				if took, want := becomes(t, c, endpoint.Down), 200*time.Millisecond; took > want {
@@ -488,8 +478,7 @@ func TestTargetsComeAndGo(t *testing.T) {
 		}
 		var before int
 		n.change(first, func(s *server) { before = s.requests })
-		time.Sleep(5 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Second)
 		n.change(first, func(s *server) {
 			if s.requests != before {
 				t.Errorf("a server that is no target was asked %d times", s.requests-before)

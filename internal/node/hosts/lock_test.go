@@ -45,8 +45,7 @@ func TestOpenWaitsForTheLockAndTakesTheBlockOver(t *testing.T) {
 			f, err := Open(t.Context(), cfg)
 			done <- opened{f, err}
 		}()
-		time.Sleep(10 * lockPoll) // of the fake clock
-		synctest.Wait()
+		synctest.Sleep(10 * lockPoll) // of the fake clock
 		select {
 		case o := <-done:
 			t.Fatalf("got %v, error %v while the lock was held", o.f, o.err)

@@ -66,7 +66,7 @@ func (c Client) request(ctx context.Context, method, path string, payload, resul
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		if op := (*net.OpError)(nil); errors.As(err, &op) && op.Op == "dial" && !op.Timeout() && ctx.Err() == nil {
+		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !op.Timeout() && ctx.Err() == nil {
 			return fmt.Errorf("%w in %s; start one with muster lab up -f MANIFEST", ErrNoLab, c.Dir)
 		}
 		return err

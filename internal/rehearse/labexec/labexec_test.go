@@ -276,7 +276,7 @@ func TestWhatWasDoneAndNotProvenIsProvenFirst(t *testing.T) {
 	var begun []reconcile.UnverifiedAction
 	for _, id := range []string{"join blue-1-g2", "join red-1-g2", "leave blue-2", "replace cp-1"} {
 		_, node, _ := strings.Cut(id, " ")
-		begun = append(begun, reconcile.UnverifiedAction{ID: id, IntentDetail: journal.IntentDetail{What: "it", Node: node, Replaces: 1}})
+		begun = append(begun, reconcile.UnverifiedAction{ID: id, What: "it", Node: node, Replaces: 1})
 	}
 	actions, err := e.Verify(t.Context(), plan.Planned{ID: "roll-workers"}, begun)
 	if err != nil {

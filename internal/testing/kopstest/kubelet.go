@@ -199,7 +199,7 @@ func (at place) probes(o *cloud.Observation, p corev1.Pod) (s corev1.PodStatus, 
 // containerEvent is a kubelet's event about a container (kubernetes:pkg/kubelet/prober/prober.go).
 func containerEvent(p corev1.Pod, container, kind, reason, message string) corev1.Event {
 	return corev1.Event{
-		ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, GenerateName: p.Name + "."},
+		Namespace: p.Namespace, GenerateName: p.Name + ".",
 		InvolvedObject: corev1.ObjectReference{
 			Kind: "Pod", APIVersion: "v1", Namespace: p.Namespace, Name: p.Name, UID: p.UID, FieldPath: "spec.containers{" + container + "}",
 		},

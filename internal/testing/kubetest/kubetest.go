@@ -92,7 +92,7 @@ func ClientBy(t testing.TB, url string, transport http.RoundTripper) typed.Clien
 	t.Helper()
 	c, err := typed.New(&rest.Config{
 		Host: cmp.Or(url, "http://api.example.net"), Transport: transport, QPS: -1, Timeout: 30 * time.Second,
-		ContentConfig: rest.ContentConfig{ContentType: "application/json", AcceptContentTypes: "application/json"},
+		ContentType: "application/json", AcceptContentTypes: "application/json",
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -240,8 +240,8 @@ func Running() corev1.PodStatus {
 // ReadyNode returns a Ready node.
 func ReadyNode(name, zone string) corev1.Node {
 	return corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
-		Spec:       corev1.NodeSpec{ProviderID: "aws:///" + zone + "/" + name},
+		Name: name,
+		Spec: corev1.NodeSpec{ProviderID: "aws:///" + zone + "/" + name},
 		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 			NodeInfo: corev1.NodeSystemInfo{KubeletVersion: "v1.34.2"}, // kOps reads it
 		},
@@ -251,9 +251,9 @@ func ReadyNode(name, zone string) corev1.Node {
 // RunningPod returns a Ready pod, owned by a controller unless that is empty.
 func RunningPod(namespace, name, node, controller string, l map[string]string) corev1.Pod {
 	p := corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: l, UID: "uid-of-a-test"},
-		Spec:       corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Name: "main", Image: pause}}},
-		Status:     Running(),
+		Namespace: namespace, Name: name, Labels: l, UID: "uid-of-a-test",
+		Spec:   corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Name: "main", Image: pause}}},
+		Status: Running(),
 	}
 	if controller != "" {
 		yes := true

@@ -118,7 +118,7 @@ func (s *Server) nodeRoutes(handle handleFunc) {
 		if err != nil {
 			return nil, status(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error())
 		}
-		list := corev1.NodeList{ListMeta: metav1.ListMeta{ResourceVersion: strconv.Itoa(s.version)}}
+		list := corev1.NodeList{ResourceVersion: strconv.Itoa(s.version)}
 		for _, name := range page(r, &list.ListMeta, slices.Collect(maps.Keys(s.nodes))) {
 			if n := s.nodes[name]; selector.Matches(labels.Set(n.Labels)) {
 				list.Items = append(list.Items, *n)
@@ -342,7 +342,7 @@ func (s *Server) podRoutes(handle handleFunc) {
 
 func status(code int32, reason metav1.StatusReason, message string) *metav1.Status {
 	return &metav1.Status{
-		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: metav1.StatusFailure, Code: code, Reason: reason, Message: message,
+		Kind: "Status", APIVersion: "v1", Status: metav1.StatusFailure, Code: code, Reason: reason, Message: message,
 	}
 }
 

@@ -37,7 +37,7 @@ func Enter() {
 		return
 	}
 	err := run(os.Stdout, os.Stderr, nil, os.Args[1:])
-	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		os.Exit(exit.ExitCode())
 	}
 	if err != nil {

@@ -25,7 +25,7 @@ type Member struct {
 // StartMember starts a member that takes part until the test ends. Without an answer from a seed it ends at once, and the test with it.
 func StartMember(t testing.TB, name string, addr netip.AddrPort, seeds ...netip.AddrPort) *Member {
 	t.Helper()
-	m := &Member{records: records{t: t}}
+	m := &Member{t: t}
 	cfg := memberlist.DefaultLANConfig()
 	cfg.Name = name
 	cfg.BindAddr, cfg.BindPort, cfg.AdvertiseAddr, cfg.AdvertisePort = addr.Addr().String(), int(addr.Port()), addr.Addr().String(), int(addr.Port())

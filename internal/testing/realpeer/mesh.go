@@ -63,11 +63,11 @@ func StartMesh(t testing.TB, name string, addr netip.AddrPort, secret string) *M
 		t.Fatal(err)
 	}
 	m := &Mesh{
-		records: records{t: t},
-		self:    wire.Record{Name: wire.NameOf(name), NickName: name, UID: random.Uint64() | 1, Version: 2},
-		secret:  []byte(secret),
-		conns:   make(map[*meshConn]bool),
-		left:    make(map[wire.Name]time.Time),
+		t:      t,
+		self:   wire.Record{Name: wire.NameOf(name), NickName: name, UID: random.Uint64() | 1, Version: 2},
+		secret: []byte(secret),
+		conns:  make(map[*meshConn]bool),
+		left:   make(map[wire.Name]time.Time),
 	}
 	m.life, m.end = context.WithCancel(context.Background())
 	m.running.Go(func() {

@@ -258,7 +258,7 @@ func writeProtobufPods(w http.ResponseWriter, meta metav1.ListMeta, pods []*pod)
 		list = append(list, p.encoded...)
 	}
 
-	envelope, _ := (&runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: "v1", Kind: "PodList"}, Raw: list}).Marshal()
+	envelope, _ := (&runtime.Unknown{APIVersion: "v1", Kind: "PodList", Raw: list}).Marshal()
 	w.Header().Set("Content-Type", runtime.ContentTypeProtobuf)
 	w.Write([]byte("k8s\x00"))
 	w.Write(envelope)

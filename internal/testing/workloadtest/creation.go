@@ -185,7 +185,7 @@ func (c *Cluster) describeForeign(p *pod) {
 		p.Spec.TerminationGracePeriodSeconds = new(int64(corev1.DefaultTerminationGracePeriodSeconds))
 	}
 
-	p.workload = &workload{Workload: Workload{Kind: BarePod, Namespace: p.Namespace, Name: p.Name, Replicas: 1, NoProbe: true}}
+	p.workload = &workload{Kind: BarePod, Namespace: p.Namespace, Name: p.Name, Replicas: 1, NoProbe: true}
 	for _, container := range p.Spec.Containers {
 		p.workload.MilliCPU += container.Resources.Requests.Cpu().MilliValue()
 	}

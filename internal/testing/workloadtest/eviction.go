@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-var success = metav1.Status{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}, Status: metav1.StatusSuccess}
+var success = metav1.Status{APIVersion: "v1", Kind: "Status", Status: metav1.StatusSuccess}
 
 func (c *Cluster) serveDeletion(r *http.Request) any {
 	p := c.findPod(r.PathValue("ns"), r.PathValue("name"))
@@ -79,7 +79,7 @@ func (c *Cluster) deleteForClient(p *pod, options *metav1.DeleteOptions) any {
 
 // budget returns a workload's PodDisruptionBudget with its current status (pkg/controller/disruption/disruption.go).
 func (w *workload) budget() policyv1.PodDisruptionBudget {
-	b := policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: w.Name}}
+	b := policyv1.PodDisruptionBudget{Namespace: w.Namespace, Name: w.Name}
 	b.Spec.Selector = w.selector()
 
 	expected, desired := len(w.pods), w.Budget.MinAvailable

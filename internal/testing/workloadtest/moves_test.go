@@ -149,7 +149,7 @@ func TestWhatKeepsASuccessorFromStartingBesideItsPredecessor(t *testing.T) {
 
 // trialOn returns a pod like the first of shop/web that cannot run its program, and that tolerates a cordon.
 func trialOn(c *workloadtest.Cluster, node string) *corev1.Pod {
-	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "trial", Labels: map[string]string{"trial": "yes"}}, Spec: c.Pods(web)[0].Spec}
+	p := &corev1.Pod{Name: "trial", Labels: map[string]string{"trial": "yes"}, Spec: c.Pods(web)[0].Spec}
 	p.Spec.NodeName, p.Spec.RestartPolicy = "", corev1.RestartPolicyNever
 	p.Spec.Containers[0].Command = []string{"/nothing"}
 	p.Spec.Tolerations = []corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists}}

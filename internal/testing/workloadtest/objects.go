@@ -110,7 +110,7 @@ func (w *workload) render(o *object) jsonObject {
 			spec["podManagementPolicy"] = "Parallel"
 		}
 		if w.hasClaim {
-			spec["volumeClaimTemplates"] = []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: claimVolume}, Spec: w.claimSpec()}}
+			spec["volumeClaimTemplates"] = []corev1.PersistentVolumeClaim{{Name: claimVolume, Spec: w.claimSpec()}}
 		}
 		spec["serviceName"] = w.Name
 		status["updatedReplicas"], status["updateRevision"] = updated, w.Name+"-"+w.hash
@@ -189,7 +189,7 @@ func (c *Cluster) warn(about corev1.ObjectReference, reason, message string) {
 	if e == nil {
 		c.serial++
 		e = &corev1.Event{
-			ObjectMeta:     metav1.ObjectMeta{Namespace: about.Namespace, Name: fmt.Sprintf("%s.%016x", about.Name, c.serial), CreationTimestamp: now},
+			Namespace: about.Namespace, Name: fmt.Sprintf("%s.%016x", about.Name, c.serial), CreationTimestamp: now,
 			InvolvedObject: about, Type: corev1.EventTypeWarning, Reason: reason, Message: message, FirstTimestamp: now,
 		}
 		c.eventByKey[key] = e

@@ -40,7 +40,7 @@ func (c *Cluster) getConfig(r *http.Request, kind Kind, deletion Fault) any {
 	}
 
 	return metav1.Table{
-		TypeMeta:          metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "Table"},
+		APIVersion: "meta.k8s.io/v1", Kind: "Table",
 		ColumnDefinitions: []metav1.TableColumnDefinition{{Name: "Name", Type: "string", Format: "name"}, {Name: "Data", Type: "string"}},
 		Rows:              []metav1.TableRow{{Cells: []any{meta.Name, 1}}},
 	}
@@ -124,7 +124,7 @@ func (c *Cluster) claims(namespace string) []corev1.PersistentVolumeClaim {
 		}
 
 		for ordinal := range count {
-			claim := corev1.PersistentVolumeClaim{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PersistentVolumeClaim"}, Spec: w.claimSpec()}
+			claim := corev1.PersistentVolumeClaim{APIVersion: "v1", Kind: "PersistentVolumeClaim", Spec: w.claimSpec()}
 			claim.Namespace, claim.Name = w.Namespace, w.claimOf(w.nameOf(ordinal))
 			claim.Spec.VolumeName = "pvc-" + claim.Name
 			claim.Status = corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, AccessModes: claim.Spec.AccessModes}
@@ -182,7 +182,7 @@ func (c *Cluster) listServices(r *http.Request) any {
 			continue
 		}
 
-		service := corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: w.Name}}
+		service := corev1.Service{Namespace: w.Namespace, Name: w.Name}
 		service.Spec = corev1.ServiceSpec{Type: corev1.ServiceTypeClusterIP, Selector: w.selector().MatchLabels}
 		if w.ServiceSelectsHash {
 			service.Spec.Selector[hashLabel] = w.hash

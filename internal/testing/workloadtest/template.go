@@ -95,7 +95,7 @@ func (w *workload) containerSpec(revision int) corev1.Container {
 		container.ReadinessProbe = &corev1.Probe{ProbeHandler: handler, PeriodSeconds: int32(probePeriod.Seconds()), FailureThreshold: 3}
 	}
 	if w.UsesConfig {
-		secret := &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: w.Name}}
+		secret := &corev1.SecretEnvSource{Name: w.Name}
 		container.EnvFrom = []corev1.EnvFromSource{{SecretRef: secret}}
 	}
 
@@ -106,15 +106,15 @@ func (w *workload) volumes(pod string) []corev1.Volume {
 	var volumes []corev1.Volume
 	if w.hasClaim {
 		claim := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: w.claimOf(pod)}
-		volumes = append(volumes, corev1.Volume{Name: claimVolume, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: claim}})
+		volumes = append(volumes, corev1.Volume{Name: claimVolume, PersistentVolumeClaim: claim})
 	}
 	if w.hasHostPath {
 		path := &corev1.HostPathVolumeSource{Path: "/etc/company/certs", Type: new(corev1.HostPathDirectory)}
-		volumes = append(volumes, corev1.Volume{Name: "certs", VolumeSource: corev1.VolumeSource{HostPath: path}})
+		volumes = append(volumes, corev1.Volume{Name: "certs", HostPath: path})
 	}
 	if w.UsesConfig {
-		configMap := &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: w.Name}}
-		volumes = append(volumes, corev1.Volume{Name: "config", VolumeSource: corev1.VolumeSource{ConfigMap: configMap}})
+		configMap := &corev1.ConfigMapVolumeSource{Name: w.Name}
+		volumes = append(volumes, corev1.Volume{Name: "config", ConfigMap: configMap})
 	}
 
 	return volumes

@@ -34,7 +34,7 @@ func replaceNode(w workloadtest.Workload) *workloadtest.Cluster {
 }
 
 func evict(t *testing.T, c *workloadtest.Cluster, p corev1.Pod) error {
-	return c.Client(t).PolicyV1().Evict(t.Context(), &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}})
+	return c.Client(t).PolicyV1().Evict(t.Context(), &policyv1.Eviction{Namespace: p.Namespace, Name: p.Name})
 }
 
 func mustEvict(t *testing.T, c *workloadtest.Cluster, p corev1.Pod) {

@@ -142,7 +142,7 @@ func (s *steps) createDevices() {
 // that would apply to the host.
 func (s *steps) shadowKernelSettings() {
 	const real, shadow = "proc/sys/", "run/.sys/"
-	for _, name := range strings.Fields(`
+	for name := range strings.FieldsSeq(`
 		kernel/osrelease kernel/ostype kernel/pid_max kernel/threads-max kernel/cap_last_cap kernel/panic kernel/panic_on_oops
 		kernel/ngroups_max kernel/overflowuid kernel/overflowgid kernel/keys/root_maxkeys kernel/keys/root_maxbytes
 		vm/overcommit_memory vm/panic_on_oom vm/max_map_count

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"strings"
 )
@@ -13,7 +14,8 @@ func (m *Mirror) ciliumImage() image {
 		return fakeImage("/bin/cilium-agent", "/bin/cilium-dbg", "/bin/sh", "/bin/bash", "/init-container.sh", "/install-plugin.sh", "/cni-uninstall.sh")
 	}
 	i := binaryImage("/usr/bin/cilium-agent", m.cilium("daemon"))
-	for at, from := range map[string]string{
+	// BusyBox's would prefer its own nsenter, which has no --cgroup
+	maps.Copy(i.copies, map[string]string{
 		"/usr/bin/cilium-dbg":              m.cilium("cilium-dbg"),
 		"/usr/bin/cilium-health-responder": m.cilium("responder"),
 		"/usr/bin/cilium-mount":            m.cilium("mount"),
@@ -25,13 +27,11 @@ func (m *Mirror) ciliumImage() image {
 		"/cni/loopback":                    m.debian("usr/lib/cni/loopback"),
 		"/usr/bin/clang":                   m.e2e("_clang/bin/clang-19"),
 		"/bin/bash":                        m.debian("usr/bin/bash"),
-		"/bin/sh":                          m.debian("usr/bin/dash"), // BusyBox's would prefer its own nsenter, which has no --cgroup
+		"/bin/sh":                          m.debian("usr/bin/dash"),
 		"/usr/bin/nsenter":                 m.debian("usr/bin/nsenter"),
 		"/usr/bin/env":                     m.debian("usr/bin/env"),
 		"/usr/sbin/ip":                     m.debian("usr/bin/ip"),
-	} {
-		i.copies[at] = from
-	}
+	})
 	i.libraries, _ = filepath.Glob(m.e2e("_clang/lib/*.so*")) // the pattern is valid
 	m.addBusyBox(i.archive, "basename", "cat", "cp", "grep", "mkdir", "mount", "mv", "rm")
 	m.addIptables(i.archive)

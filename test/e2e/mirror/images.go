@@ -64,7 +64,7 @@ func (m *Mirror) image(name, tag string) (image, bool) {
 		i.user = nonRoot
 		return i, true
 	case "busybox": // Debian's BusyBox has no nc -z, and its shell prefers its own nc to that in PATH
-		return image{archive: archive{copies: map[string]string{"/bin/sh": m.debian("usr/bin/dash")}, links: map[string]string{"/bin/nc": "/fake"}}}, true
+		return image{copies: map[string]string{"/bin/sh": m.debian("usr/bin/dash")}, links: map[string]string{"/bin/nc": "/fake"}}, true
 	case "aws-ebs-csi-driver", "cinder-csi-plugin", "hcloud-cloud-controller-manager", "openstack-cloud-controller-manager":
 		return fakeImage("/bin/" + name), true
 	case "hcloud-csi-driver":
@@ -77,12 +77,12 @@ func (m *Mirror) image(name, tag string) (image, bool) {
 }
 
 func binaryImage(at, from string) image {
-	return image{entrypoint: at, archive: archive{copies: map[string]string{at: from}, links: map[string]string{}}}
+	return image{entrypoint: at, copies: map[string]string{at: from}, links: map[string]string{}}
 }
 
 // fakeImage has the fake under some names, of which the first is the entry point.
 func fakeImage(paths ...string) image {
-	i := image{entrypoint: paths[0], archive: archive{copies: map[string]string{}, links: map[string]string{}}}
+	i := image{entrypoint: paths[0], copies: map[string]string{}, links: map[string]string{}}
 	for _, path := range paths {
 		i.links[path] = "/fake"
 	}
@@ -105,7 +105,7 @@ func (m *Mirror) etcdManagerImage(tag string) image {
 // one. Without image volumes, its init containers copy etcd and etcdctl out of each (v1.36.2:pkg/model/components/etcdmanager/model.go).
 func (m *Mirror) etcdImage(tag string) image {
 	const at = "/usr/local/bin/etcd"
-	i := image{archive: archive{texts: map[string]string{at + "ctl": unusedProgram}, links: map[string]string{}}}
+	i := image{texts: map[string]string{at + "ctl": unusedProgram}, links: map[string]string{}}
 	etcd := filepath.Join(cmp.Or(m.Etcd, m.e2e("")), "etcd-"+tag)
 	_, err := os.Stat(etcd)
 	if err != nil {

@@ -28,7 +28,7 @@ import (
 )
 
 func main() {
-	r := &recorder{Recording: previews.Recording{Cluster: os.Getenv("KOPS_CLUSTER_NAME"), State: os.Getenv("KOPS_STATE_STORE")}}
+	r := &recorder{Cluster: os.Getenv("KOPS_CLUSTER_NAME"), State: os.Getenv("KOPS_STATE_STORE")}
 	migrating := flag.String("kops", "", "the `binary` that migrates")
 	old := flag.String("old-kops", "", "the `binary` that has last updated the cluster")
 	flag.StringVar(&r.Refusal, "refusal", "", "a part of the `reason` for which Muster has to refuse the cluster")

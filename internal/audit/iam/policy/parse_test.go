@@ -77,8 +77,7 @@ func TestParseErrorsHaveCauseAndPosition(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := Parse("p.json", []byte(tt.doc))
-			var syntaxErr *SyntaxError
-			if !errors.As(err, &syntaxErr) {
+			if _, ok := errors.AsType[*SyntaxError](err); !ok {
 				t.Fatalf("Parse = %v; want a SyntaxError", err)
 			}
 			if !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "\n") {

@@ -4,7 +4,7 @@ import "testing"
 
 func TestKeysOfDifferentResidualsDiffer(t *testing.T) {
 	with := func(unknowns, conds []int) string {
-		l := liveStatement{sideStatement: sideStatement{conds: conds}, resource: membership{anyOf: unknowns, fixed: true}}
+		l := liveStatement{conds: conds, resource: membership{anyOf: unknowns, fixed: true}}
 		return (&residual{live: []liveStatement{l}}).key()
 	}
 	keys := map[string]string{}

@@ -49,7 +49,7 @@ func TestTheWorkersWayIsKnownWhereSecurityGroupsDiffer(t *testing.T) {
 			var groups []*group
 			for role, ids := range map[cluster.Role][]string{cluster.RoleNode: tt.workers, cluster.RoleControlPlane: tt.members} {
 				for _, id := range ids {
-					groups = append(groups, &group{Group: cloud.Group{Role: role}, sgs: []string{id}})
+					groups = append(groups, &group{Role: role, sgs: []string{id}})
 				}
 			}
 			n := networkRules(parties(groups, append(tt.aside, cloud.LoadBalancer{SecurityGroups: []string{"api-elb"}})), tt.sgs)

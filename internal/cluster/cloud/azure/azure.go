@@ -117,11 +117,9 @@ func New(c Config) (*Provider, error) {
 	t := c.HTTP
 	t.Routes = routes
 	options := &arm.ClientOptions{
-		ClientOptions: policy.ClientOptions{
-			Transport: t.Client(),
-			Retry:     policy.RetryOptions{MaxRetries: -1}, // the transport retries
-			Telemetry: policy.TelemetryOptions{ApplicationID: "muster"},
-		},
+		Transport:             t.Client(),
+		Retry:                 policy.RetryOptions{MaxRetries: -1}, // the transport retries
+		Telemetry:             policy.TelemetryOptions{ApplicationID: "muster"},
 		DisableRPRegistration: true, // which would write
 	}
 	if c.Endpoint != "" {

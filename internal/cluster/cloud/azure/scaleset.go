@@ -95,16 +95,14 @@ func (p *Provider) machines(ctx context.Context, set scaleSet) ([]survey.Machine
 
 func toMachine(vm virtualMachineScaleSetVM, set scaleSet, addr string) survey.Machine {
 	m := survey.Machine{
-		Instance: cloud.Instance{
-			ID:         set.name + "_" + vm.InstanceID,
-			Name:       cmp.Or(strings.ToLower(vm.Properties.OSProfile.ComputerName), vm.Name),
-			Addr:       survey.Addr(addr),
-			Zone:       vm.Location,
-			State:      vmState(vm),
-			Generation: cloud.GenerationUnknown,
-		},
-		Group: set.group,
-		Role:  set.role,
+		ID:         set.name + "_" + vm.InstanceID,
+		Name:       cmp.Or(strings.ToLower(vm.Properties.OSProfile.ComputerName), vm.Name),
+		Addr:       survey.Addr(addr),
+		Zone:       vm.Location,
+		State:      vmState(vm),
+		Generation: cloud.GenerationUnknown,
+		Group:      set.group,
+		Role:       set.role,
 	}
 	if len(vm.Zones) > 0 {
 		m.Zone = zoneName(vm.Location, vm.Zones[0])

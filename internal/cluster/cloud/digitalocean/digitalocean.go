@@ -176,10 +176,10 @@ func toMachine(d godo.Droplet) survey.Machine {
 	addr, _ := d.PrivateIPv4()                         // empty without one
 	launched, _ := time.Parse(time.RFC3339, d.Created) // zero without one
 	m := survey.Machine{
-		Instance: cloud.Instance{ID: strconv.Itoa(d.ID), Name: d.Name, State: d.Status, Addr: survey.Addr(addr), Launched: launched},
-		Group:    tagValue(d.Tags, tagGroup),
-		Role:     roleFromTags(d.Tags),
-		Alive:    d.Status == "new" || d.Status == "active",
+		ID: strconv.Itoa(d.ID), Name: d.Name, State: d.Status, Addr: survey.Addr(addr), Launched: launched,
+		Group: tagValue(d.Tags, tagGroup),
+		Role:  roleFromTags(d.Tags),
+		Alive: d.Status == "new" || d.Status == "active",
 	}
 	if d.Region != nil {
 		m.Zone = d.Region.Slug

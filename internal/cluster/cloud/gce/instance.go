@@ -152,7 +152,7 @@ func assembleGroups(s *survey.Survey, clusterName string, list []instance, manag
 	groups := map[string]*group{}
 	of := func(g string, role cluster.Role) *group {
 		if groups[g] == nil {
-			groups[g] = &group{Group: cloud.Group{Name: g, Role: role, Instances: []cloud.Instance{}}}
+			groups[g] = &group{Name: g, Role: role, Instances: []cloud.Instance{}}
 		}
 		groups[g].Role = cmp.Or(groups[g].Role, role)
 		return groups[g]

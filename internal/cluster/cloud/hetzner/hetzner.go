@@ -152,12 +152,10 @@ func (p *Provider) listOptions(labelSelectorSuffix string) hcloud.ListOpts {
 func toMachine(s *hcloud.Server) survey.Machine {
 	_, outdated := s.Labels[labelNeedsUpdate]
 	m := survey.Machine{
-		Instance: cloud.Instance{
-			ID:       strconv.FormatInt(s.ID, 10),
-			Name:     s.Name,
-			State:    string(s.Status),
-			Launched: s.Created,
-		},
+		ID:          strconv.FormatInt(s.ID, 10),
+		Name:        s.Name,
+		State:       string(s.Status),
+		Launched:    s.Created,
 		Group:       s.Labels[labelGroup],
 		Role:        survey.Role(s.Labels[labelRole]),
 		Fingerprint: s.Labels[labelUserData],

@@ -216,7 +216,7 @@ func listAll[T any](ctx context.Context, attempt string, pager pagination.Pager,
 
 // explainEndpoint explains that the catalogue does not have a service.
 func (s *session) explainEndpoint(attempt string, err error) error {
-	if missing := new(gophercloud.ErrEndpointNotFound); errors.As(err, &missing) {
+	if missing, ok := errors.AsType[*gophercloud.ErrEndpointNotFound](err); ok {
 		return fmt.Errorf("%s: %w: the catalogue has no such service in region %q", attempt, cloud.ErrUsage, s.region.Region)
 	}
 	return rest.Classify(attempt, err)
@@ -226,10 +226,8 @@ func (p *Provider) toMachines(list []servers.Server) []survey.Machine {
 	out := make([]survey.Machine, 0, len(list))
 	for _, s := range list {
 		m := survey.Machine{
-			Instance: cloud.Instance{
-				ID: s.ID, Name: s.Name, Zone: s.AvailabilityZone, State: strings.ToLower(s.Status), Launched: s.Created,
-				Addr: p.fixedAddr(s),
-			},
+			ID: s.ID, Name: s.Name, Zone: s.AvailabilityZone, State: strings.ToLower(s.Status), Launched: s.Created,
+			Addr:     p.fixedAddr(s),
 			Group:    s.Metadata[metaGroup],
 			Role:     survey.Role(s.Metadata[metaRole]),
 			Outdated: s.Status == "ERROR", // kOps replaces such a server, whatever it was made from

@@ -290,7 +290,7 @@ func (p *Provider) toMachines(ctx context.Context, servers []*instance.Server) (
 	machines := make([]survey.Machine, 0, len(servers))
 	for _, s := range servers {
 		m := survey.Machine{
-			Instance: cloud.Instance{ID: s.ID, Name: s.Name, Zone: string(s.Zone), State: string(s.State), Addr: addrs[s.ID]},
+			ID: s.ID, Name: s.Name, Zone: string(s.Zone), State: string(s.State), Addr: addrs[s.ID],
 			Group:    tagValue(s.Tags, tagGroup),
 			Role:     roleFromTags(s.Tags),
 			Alive:    s.State == instance.ServerStateRunning || s.State == instance.ServerStateStarting,

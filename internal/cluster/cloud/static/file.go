@@ -211,10 +211,10 @@ func (f file) machines() (out []survey.Machine) {
 	for _, g := range f.Groups {
 		for _, m := range g.Machines {
 			out = append(out, survey.Machine{
-				Instance: cloud.Instance{ID: m.Name, Name: m.Name, Addr: survey.Addr(m.Address), Zone: m.Zone, State: "listed"},
-				Group:    g.Name,
-				Role:     survey.Role(g.Role),
-				Alive:    true,
+				ID: m.Name, Name: m.Name, Addr: survey.Addr(m.Address), Zone: m.Zone, State: "listed",
+				Group: g.Name,
+				Role:  survey.Role(g.Role),
+				Alive: true,
 			})
 		}
 	}

@@ -29,7 +29,7 @@ func TestOnOpenStackTheSpecDecidesWhatIsCurrent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s, _, cancel := Begin(t.Context(), "a.k8s.local", cluster.OpenStack)
 			defer cancel()
-			first := Machine{Instance: cloud.Instance{ID: "1"}, Group: "nodes", Fingerprint: "3-1", UserData: gossips}
+			first := Machine{ID: "1", Group: "nodes", Fingerprint: "3-1", UserData: gossips}
 			tt.second.ID, tt.second.Group, tt.second.Launched = "2", "nodes", first.Launched.AddDate(0, 0, 1)
 			o := s.Finish(cloud.Observation{Groups: s.Groups([]Machine{first, tt.second}, "why")})
 			ApplySpec(&cluster.Cluster{Groups: []cluster.Group{{Name: "nodes", Generation: "1"}}}, LastUpdate{Generation: tt.spec}, o)

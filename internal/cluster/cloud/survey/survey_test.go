@@ -99,7 +99,7 @@ func TestARuleForTheOwnNetworkAdmitsItsParties(t *testing.T) {
 func TestAMachineWithoutAGroupIsAGap(t *testing.T) {
 	s, _, cancel := Begin(t.Context(), "a.k8s.local", cluster.Metal)
 	defer cancel()
-	groups := s.Groups([]Machine{{Instance: cloud.Instance{ID: "7"}}}, "why")
+	groups := s.Groups([]Machine{{ID: "7"}}, "why")
 	o := s.Finish(cloud.Observation{Groups: groups})
 	if len(groups) != 0 || !slices.ContainsFunc(o.Gaps, func(g cloud.Gap) bool { return g.Subject == "7" }) {
 		t.Errorf("groups %+v, gaps %v", groups, o.Gaps)

@@ -183,7 +183,7 @@ func (s *Store) withPrefix(ctx context.Context, prefix string, do func(root *os.
 	case err == nil || isNotFound(err):
 		return nil
 	case errors.Is(err, fs.ErrPermission):
-		if at := new(fs.PathError); errors.As(err, &at) && start != at.Path && filepath.IsLocal(at.Path) {
+		if at, ok := errors.AsType[*fs.PathError](err); ok && start != at.Path && filepath.IsLocal(at.Path) {
 			prefix = filepath.ToSlash(at.Path) // one below it
 		}
 		return errNotPermitted(strings.TrimSuffix(store.Where(s, prefix), "/"), "list")

@@ -117,7 +117,7 @@ func TestAServerThatHonoursAllIsProbedOnceAndThenLeftAlone(t *testing.T) {
 
 func TestAServerThatHonoursNothingIsReportedOnce(t *testing.T) {
 	var notices []string
-	inner := &lenient{Store: &mem.Store{Name: "x"}, faults: faults{ignoresWrites: true}}
+	inner := &lenient{Store: &mem.Store{Name: "x"}, ignoresWrites: true}
 	s := guard.New(inner, guard.Config{Notice: func(text string) { notices = append(notices, text) }})
 	for i := range 3 {
 		if _, err := s.Put(t.Context(), fmt.Sprintf("a/%d", i), nil, store.Absent); err != nil {
@@ -200,7 +200,7 @@ func TestWritersOfManyProcessesLoseNothing(t *testing.T) {
 
 func raceWriters(t *testing.T, latency time.Duration) {
 	const processes, edits = 12, 4
-	inner := &lenient{Store: &mem.Store{}, faults: faults{ignoresWrites: true, ignoresDeletes: true, latency: latency}}
+	inner := &lenient{Store: &mem.Store{}, ignoresWrites: true, ignoresDeletes: true, latency: latency}
 	if _, err := inner.Put(t.Context(), "a/config", []byte("0"), store.Any); err != nil {
 		t.Fatal(err)
 	}
@@ -239,7 +239,7 @@ func TestADeadWriterBlocksOthersUntilItsTicketExpires(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				inner := &lenient{Store: &mem.Store{}, faults: faults{ignoresWrites: true}}
+				inner := &lenient{Store: &mem.Store{}, ignoresWrites: true}
 				if _, err := inner.Put(t.Context(), "a/backups/muster/writers/DEAD", []byte(left), store.Any); err != nil {
 					t.Fatal(err)
 				}
@@ -260,7 +260,7 @@ func TestADeadWriterBlocksOthersUntilItsTicketExpires(t *testing.T) {
 
 func TestAWriterThatGivesUpDeletesItsTicket(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		inner := &lenient{Store: &mem.Store{Name: "x"}, faults: faults{ignoresWrites: true}}
+		inner := &lenient{Store: &mem.Store{Name: "x"}, ignoresWrites: true}
 		if _, err := inner.Put(t.Context(), "a/backups/muster/writers/OTHER", []byte(`{"number":1}`), store.Any); err != nil {
 			t.Fatal(err)
 		}

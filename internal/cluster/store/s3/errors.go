@@ -25,9 +25,8 @@ func (s *Store) classifyError(ctx context.Context, verb, key string, err error) 
 	if key != "" {
 		where = store.Where(s, key)
 	}
-	var api smithy.APIError
 	code, message := "", ""
-	if errors.As(err, &api) {
+	if api, ok := errors.AsType[smithy.APIError](err); ok {
 		code, message = api.ErrorCode(), api.ErrorMessage()
 	}
 	status := httpStatusOf(err)

@@ -53,12 +53,12 @@ func TestPushSendsWhatTheSpecificationCaptured(t *testing.T) {
 	answer := unhex(t, `06 83 a44a6f696e c2 a54e6f646573 00 ac5573657253746174654c656e 2f
 		0a2d 0a03 646e73 1226 0a24 0a12 646e732f6c6f63616c2f4e532f6c6f63616c 120e 0a06 676f73736970 18 a09e8ed806`)
 	dial, done := member(t, request, answer)
-	got, err := Push(t.Context(), dial, at, legacy.Entry{Key: "dns/local/A/raw", Record: legacy.Record{Value: "10.2.2.2", Version: 1795395362}})
+	got, err := Push(t.Context(), dial, at, legacy.Entry{Key: "dns/local/A/raw", Value: "10.2.2.2", Version: 1795395362})
 	<-done
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []legacy.Entry{{Key: legacy.MarkerKey, Record: legacy.Record{Value: legacy.MarkerValue, Version: 1795395360}}}
+	want := []legacy.Entry{{Key: legacy.MarkerKey, Value: legacy.MarkerValue, Version: 1795395360}}
 	if diff := cmp.Diff(want, got.State); diff != "" {
 		t.Errorf("answer (-want +got):\n%s", diff)
 	}

@@ -89,8 +89,8 @@ func TestTheCapturedStatesAreReadAndWrittenByteForByte(t *testing.T) {
 		name, dump string
 		want       legacy.Entry
 	}{
-		{"of the request", dumpRequestState, legacy.Entry{Key: "dns/local/A/raw", Record: legacy.Record{Value: "10.2.2.2", Version: 1795395362}}},
-		{"of the answer", dumpMarker, legacy.Entry{Key: legacy.MarkerKey, Record: legacy.Record{Value: legacy.MarkerValue, Version: 1795395360}}},
+		{"of the request", dumpRequestState, legacy.Entry{Key: "dns/local/A/raw", Value: "10.2.2.2", Version: 1795395362}},
+		{"of the answer", dumpMarker, legacy.Entry{Key: legacy.MarkerKey, Value: legacy.MarkerValue, Version: 1795395360}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var parts []Part

@@ -70,7 +70,7 @@ func (a *apiClient) request(ctx context.Context, method, object string, patch []
 		req.Header.Set("Content-Type", "application/merge-patch+json")
 	}
 	res, err := a.client.Do(req)
-	if failed := (*url.Error)(nil); errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*url.Error](err); ok {
 		err = failed.Err // the caller describes the request
 	}
 	if err != nil {

@@ -29,7 +29,7 @@ func (c Config) ensureNodeLabels(ctx context.Context, api *apiClient, write bool
 	object := "nodes/" + url.PathEscape(c.Node)
 	var node, patch nodeLabels
 	err = api.request(ctx, http.MethodGet, object, nil, &node)
-	if r := (statusError{}); errors.As(err, &r) && r.code == http.StatusNotFound {
+	if r, ok := errors.AsType[statusError](err); ok && r.code == http.StatusNotFound {
 		return nil, notReadyError{fmt.Errorf("the kubelet has not registered node %s", c.Node)}
 	}
 	if err != nil {

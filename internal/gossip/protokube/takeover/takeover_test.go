@@ -47,7 +47,7 @@ func newPlace(t *testing.T, args ...string) (Installer, *fakeSystemd, *strings.B
 	return Installer{
 		Systemd: f, Binary: filepath.Join(root, "muster-peer"), Root: root, Timeout: 50 * time.Millisecond, Out: out,
 		Read: func(context.Context, protokube.Config) ([]legacy.Entry, error) {
-			return []legacy.Entry{{Key: "dns/local/A/" + apiName, Record: legacy.Record{Value: "10.0.0.1", Version: 1}}}, nil
+			return []legacy.Entry{{Key: "dns/local/A/" + apiName, Value: "10.0.0.1", Version: 1}}, nil
 		},
 	}, f, out
 }
@@ -64,12 +64,12 @@ func TestWhatIsNotTakenOver(t *testing.T) {
 		{"a control-plane node that does not gossip", []string{"--master=true", "--gossip=false"}, func(*Installer, *fakeSystemd) {}, 2, "has no benefit"},
 		{"a node that would resolve other addresses", nil, func(p *Installer, _ *fakeSystemd) {
 			p.Read = func(context.Context, protokube.Config) ([]legacy.Entry, error) {
-				return []legacy.Entry{{Key: "dns/local/A/" + apiName, Record: legacy.Record{Value: "10.0.0.2", Version: 1}}}, nil
+				return []legacy.Entry{{Key: "dns/local/A/" + apiName, Value: "10.0.0.2", Version: 1}}, nil
 			}
 		}, 4, `"10.0.0.1" would become "10.0.0.2"`},
 		{"a node that would trust no record", nil, func(p *Installer, _ *fakeSystemd) {
 			p.Read = func(context.Context, protokube.Config) ([]legacy.Entry, error) {
-				return []legacy.Entry{{Key: "dns/local/A/" + apiName, Record: legacy.Record{Value: "192.0.2.1", Version: 1}}}, nil
+				return []legacy.Entry{{Key: "dns/local/A/" + apiName, Value: "192.0.2.1", Version: 1}}, nil
 			}
 		}, 4, "as --networks to MUSTER_ARGS"},
 		{"a protokube that does not answer", nil, func(p *Installer, _ *fakeSystemd) {

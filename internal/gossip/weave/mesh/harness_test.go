@@ -89,7 +89,7 @@ func dns(tag wire.Tag, from string, entries ...legacy.Entry) wire.Message {
 }
 
 func rec(key, value string, version uint64) legacy.Entry {
-	return legacy.Entry{Key: key, Record: legacy.Record{Value: value, Version: version}}
+	return legacy.Entry{Key: key, Value: value, Version: version}
 }
 
 // topo returns a gossip message of topology records.

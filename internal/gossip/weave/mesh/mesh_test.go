@@ -32,11 +32,11 @@ func TestRegistrationIsCheckedInOrder(t *testing.T) { // A3 step 5, A9
 		{"an unknown peer at an address from the mesh is refused", Config{}, nil, dialed(hello("a", 7, 1)), ErrUnknownPeer, false},
 		{"our own name with our own UID is ourselves", Config{}, nil, hello("self", 100, 1), ErrSelf, false},
 		{"our own name with another UID is a collision", Config{}, nil, hello("self", 101, 1), ErrCollision, false},
-		{"the connection with the lower number survives, the new one", Config{}, ptr(hello("a", 7, 9)), hello("a", 7, 1), nil, true},
-		{"the connection with the lower number survives, the old one", Config{}, ptr(hello("a", 7, 1)), hello("a", 7, 9), ErrDuplicate, false},
-		{"connections with the same number both end", Config{}, ptr(hello("a", 7, 1)), hello("a", 7, 1), ErrDuplicate, true},
-		{"the limit holds for others", Config{ConnLimit: 1}, ptr(hello("a", 7, 1)), hello("b", 7, 1), ErrLimit, false},
-		{"the limit does not keep a connection from being replaced", Config{ConnLimit: 1}, ptr(hello("a", 7, 9)), hello("a", 7, 1), nil, true},
+		{"the connection with the lower number survives, the new one", Config{}, new(hello("a", 7, 9)), hello("a", 7, 1), nil, true},
+		{"the connection with the lower number survives, the old one", Config{}, new(hello("a", 7, 1)), hello("a", 7, 9), ErrDuplicate, false},
+		{"connections with the same number both end", Config{}, new(hello("a", 7, 1)), hello("a", 7, 1), ErrDuplicate, true},
+		{"the limit holds for others", Config{ConnLimit: 1}, new(hello("a", 7, 1)), hello("b", 7, 1), ErrLimit, false},
+		{"the limit does not keep a connection from being replaced", Config{ConnLimit: 1}, new(hello("a", 7, 9)), hello("a", 7, 1), nil, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			h := newHarness(t, tc.cfg)
@@ -60,7 +60,8 @@ func TestRegistrationIsCheckedInOrder(t *testing.T) { // A3 step 5, A9
 	}
 }
 
-func ptr[T any](v T) *T { return &v }
+//go:fix inline
+func ptr[T any](v T) *T { return new(v) }
 
 func TestNewNeighborIsSentEverythingUnlessItTakesPart(t *testing.T) { // A3 step 6
 	h := newHarness(t, Config{})

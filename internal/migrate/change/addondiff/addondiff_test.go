@@ -84,7 +84,7 @@ func TestOnlyWhatAPersonHasEditedIsLost(t *testing.T) {
 }
 
 func TestWholeObjectsThatWereDeletedOrCopied(t *testing.T) {
-	next := Manifest{Addon: addons.Addon{Name: "dns"}, Objects: parse(t, deployment)}
+	next := Manifest{Name: "dns", Objects: parse(t, deployment)}
 	next.Prune.Kinds = []addons.PrunedKind{{Group: "apps", Kind: "Deployment"}}
 	copied := parse(t, deployment, "  name: dns\n", "  name: copy\n", "#managers", "managedFields: [{manager: kubectl-create}]")[0]
 	a := Addon{Addon: next.Addon, Objects: next.Objects, Applied: true, Live: map[ID]Object{copied.ID(): copied}}
@@ -109,7 +109,7 @@ func TestAnErrorOfParseQuotesNothing(t *testing.T) {
 func lost(t *testing.T, inToday, inLive, inNext []string) string {
 	t.Helper()
 	live := parse(t, strings.NewReplacer(inToday...).Replace(deployment), inLive...)[0]
-	a := Addon{Addon: addons.Addon{Name: "dns"}, Objects: parse(t, deployment, inToday...), Applied: true, Live: map[ID]Object{live.ID(): live}}
+	a := Addon{Name: "dns", Objects: parse(t, deployment, inToday...), Applied: true, Live: map[ID]Object{live.ID(): live}}
 
 	next := Manifest{Addon: a.Addon}
 	next.Prune.Kinds = []addons.PrunedKind{{Group: "apps", Kind: "Deployment"}}

@@ -100,7 +100,7 @@ func (c Cluster) refusalOf(f preview.Failure, withoutNAT preview.Result) (_ Refu
 
 func newRefusal(task, name, because string) Refusal {
 	resource := preview.Resource{Action: preview.Modify, Type: task, Name: name}
-	return Refusal{Change: Change{Resource: resource, Text: "fail, because " + because}}
+	return Refusal{Resource: resource, Text: "fail, because " + because}
 }
 
 func (c Cluster) hasUnappliedEditOf(fields []string) bool {

@@ -158,7 +158,7 @@ func (p *parser) read(line string) {
 }
 
 func (p *parser) beginEntry(task, name string) {
-	p.entries = append(p.entries, entry{Resource: Resource{Action: p.section, Type: task, Name: name}})
+	p.entries = append(p.entries, entry{Action: p.section, Type: task, Name: name})
 	p.inEntry = true
 }
 

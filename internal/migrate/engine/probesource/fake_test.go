@@ -62,7 +62,7 @@ func (c *cluster) with(change func()) {
 
 // node adds a worker, or takes the place of one; age orders them.
 func (c *cluster) node(name string, age int, change ...func(*corev1.Node)) {
-	n := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(time.Now().Add(-time.Duration(age) * time.Hour))}}
+	n := corev1.Node{Name: name, CreationTimestamp: metav1.NewTime(time.Now().Add(-time.Duration(age) * time.Hour))}
 	n.Spec.ProviderID = "aws:///us-east-1a/i-" + name
 	n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 	for _, f := range change {

@@ -34,7 +34,7 @@ func serveAPI(t *testing.T, h http.HandlerFunc) (netip.AddrPort, *rest.Config) {
 	s.TLS = &tls.Config{Certificates: []tls.Certificate{ca.Issue(t, apiName)}, NextProtos: []string{"h2", "http/1.1"}}
 	s.StartTLS()
 	t.Cleanup(s.Close)
-	return netip.MustParseAddrPort(s.Listener.Addr().String()), &rest.Config{Host: s.URL, TLSClientConfig: rest.TLSClientConfig{CAData: ca.PEM(), ServerName: apiName}}
+	return netip.MustParseAddrPort(s.Listener.Addr().String()), &rest.Config{Host: s.URL, CAData: ca.PEM(), ServerName: apiName}
 }
 
 // watchUntil measures until each path has had three successful probes.

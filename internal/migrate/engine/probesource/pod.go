@@ -93,10 +93,8 @@ func (w *Workers) buildPod(node string) *corev1.Pod {
 		return corev1.VolumeMount{Name: name, MountPath: path, ReadOnly: true}
 	}
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: w.podName(node), Namespace: w.cfg.Namespace,
-			Labels: map[string]string{"app.kubernetes.io/name": "muster-probe", probeLabel: w.cfg.Group},
-		},
+		Name: w.podName(node), Namespace: w.cfg.Namespace,
+		Labels: map[string]string{"app.kubernetes.io/name": "muster-probe", probeLabel: w.cfg.Group},
 		Spec: corev1.PodSpec{
 			NodeName: node, HostNetwork: true, RestartPolicy: corev1.RestartPolicyAlways,
 			AutomountServiceAccountToken: &no, EnableServiceLinks: &no,
@@ -117,8 +115,8 @@ func (w *Workers) buildPod(node string) *corev1.Pod {
 			}},
 			Volumes: []corev1.Volume{
 				// The node's own file, not the copy that the kubelet makes once.
-				{Name: "hosts", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/etc/hosts", Type: &file}}},
-				{Name: "ca", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "kube-root-ca.crt"}}}},
+				{Name: "hosts", HostPath: &corev1.HostPathVolumeSource{Path: "/etc/hosts", Type: &file}},
+				{Name: "ca", ConfigMap: &corev1.ConfigMapVolumeSource{Name: "kube-root-ca.crt"}},
 			},
 		},
 	}

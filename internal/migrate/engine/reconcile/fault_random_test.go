@@ -5,6 +5,7 @@ package reconcile
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -38,20 +39,16 @@ func TestRandomFaultsLeadToTheSameEnd(t *testing.T) {
 			s.executor.hook = func(_ plan.StepID, a *Action) {
 				a.Gates = append(a.Gates, answers("by chance", 0, func() (journal.Verdict, string) {
 					gates++
-					for _, n := range bad {
-						if n == gates {
-							return journal.Unknown, "by chance"
-						}
+					if slices.Contains(bad, gates) {
+						return journal.Unknown, "by chance"
 					}
 					return journal.Pass, "by chance"
 				}))
 				if do := a.Do; do != nil {
 					a.Do = func(ctx context.Context, logf func(string)) error {
 						actions++
-						for _, n := range fails {
-							if n == actions {
-								return errors.New("by chance")
-							}
+						if slices.Contains(fails, actions) {
+							return errors.New("by chance")
 						}
 						return do(ctx, logf)
 					}

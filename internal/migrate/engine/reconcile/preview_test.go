@@ -27,10 +27,10 @@ func TestShadowModeTellsNotYetFromFailed(t *testing.T) {
 			t.Fatal(err)
 		}
 		after := []PreviewGate{
-			{GateResult: journal.GateResult{Name: "to come", Verdict: journal.Fail}, NotYet: true},
-			{GateResult: journal.GateResult{Name: "true already", Verdict: journal.Pass}},
-			{GateResult: journal.GateResult{Name: "unreadable", Verdict: journal.Unknown}},
-			{GateResult: journal.GateResult{Name: "custom", Verdict: journal.Fail}, Custom: true},
+			{Name: "to come", Verdict: journal.Fail, NotYet: true},
+			{Name: "true already", Verdict: journal.Pass},
+			{Name: "unreadable", Verdict: journal.Unknown},
+			{Name: "custom", Verdict: journal.Fail, Custom: true},
 		}
 		if diff := cmp.Diff(after, p.Steps[0].Actions[0].Gates); diff != "" {
 			t.Errorf("checks after the first action (-want +got):\n%s", diff)

@@ -66,7 +66,7 @@ func (s *setup) release(t testing.TB) {
 	err := runstate.UpdateControl(context.Background(), s.store, "atlas.k8s.local", runstate.RunID(s.plan), func(c *runstate.Control) {
 		for pass := 1; pass < 9; pass++ {
 			for _, step := range s.plan.Steps {
-				c.Approvals = append(c.Approvals, runstate.StoredApproval{Pass: pass, Step: journal.StepKey(step), Request: runstate.Request{By: "ann"}})
+				c.Approvals = append(c.Approvals, runstate.StoredApproval{Pass: pass, Step: journal.StepKey(step), By: "ann"})
 			}
 		}
 	})

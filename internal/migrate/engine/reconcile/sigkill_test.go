@@ -102,8 +102,7 @@ func process(t *testing.T, home fileBackend, at int) (out string, killed bool) {
 	cmd := exec.CommandContext(t.Context(), self)
 	cmd.Env = append(os.Environ(), dieDir+"="+filepath.Dir(string(home)), fmt.Sprint(dieAt, "=", at))
 	output, err := cmd.CombinedOutput()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		status, ok := exit.Sys().(syscall.WaitStatus)
 		if killed = ok && status.Signal() == syscall.SIGKILL; !killed {
 			t.Fatalf("process: %v\n%s", err, output)

@@ -74,7 +74,7 @@ func (d *driver) blocksFor(ended string) bool {
 
 // announceWait journals why the run waits, under the result ended. If it blocks, it also prints how to continue.
 func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, how string) error {
-	note := runstate.ApprovalNote{NoteDetail: journal.NoteDetail{What: why}}
+	note := runstate.ApprovalNote{What: why}
 	if ended == runstate.EndedWaiting {
 		if err := d.compareWorkloads(ctx, journal.StepKey(s)); err != nil {
 			return err

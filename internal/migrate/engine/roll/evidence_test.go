@@ -23,8 +23,8 @@ func TestAMissingNodeAloneIsNoEvidenceThatNoPodRuns(t *testing.T) {
 		"the run has listed no instances": {"i-new", Journal{}, false, true, false},
 		"the API is another cluster's":    {"i-new", Journal{Original: original}, false, false, false},
 	} {
-		v := &view{Options: Options{Journal: tt.journal}, knowsNodes: tt.knowsNodes}
-		i := &instanceView{Instance: Instance{ID: tt.id, Outdated: true}, instanceHistory: &instanceHistory{registered: tt.registered}}
+		v := &view{Journal: tt.journal, knowsNodes: tt.knowsNodes}
+		i := &instanceView{ID: tt.id, Outdated: true, instanceHistory: &instanceHistory{registered: tt.registered}}
 		if reason := v.whySafeToTerminate(i); (reason != "") != tt.want {
 			t.Errorf("%s: the evidence is %q", name, reason)
 		}
@@ -46,9 +46,9 @@ func TestASurplusInstanceStaysIfTheClusterCannotBeObserved(t *testing.T) {
 
 func TestADrainedNodeStaysWhileAWorkloadKeepsIt(t *testing.T) {
 	for kept, want := range map[string]bool{"old-1": false, "old-2": true} {
-		v := &view{Snapshot: Snapshot{Time: time.Now(), Absences: []Absence{{Keeps: []string{kept}}}}, knowsNodes: true}
+		v := &view{Time: time.Now(), Absences: []Absence{{Keeps: []string{kept}}}, knowsNodes: true}
 		history := &instanceHistory{done: map[verb]time.Time{drain: v.Time.Add(-time.Second)}}
-		i := &instanceView{Instance: Instance{Outdated: true, Node: &Node{Name: "old-1", Cordoned: true}}, instanceHistory: history}
+		i := &instanceView{Outdated: true, Node: &Node{Name: "old-1", Cordoned: true}, instanceHistory: history}
 
 		if _, got := v.mayTerminate(&groupView{}, i); got != want {
 			t.Errorf("while %s is kept, old-1 may be terminated: got %t, want %t", kept, got, want)

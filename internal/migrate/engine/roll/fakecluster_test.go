@@ -115,7 +115,7 @@ func (w *fakeCluster) addGroup(g *group) {
 
 func (w *fakeCluster) newMachine(g *group) *machine {
 	w.launched++
-	m := &machine{Instance: roll.Instance{ID: fmt.Sprintf("i-%02d", w.launched), Addr: fmt.Sprintf("10.0.%d.4", w.launched), Launched: time.Now()}, hasPods: true}
+	m := &machine{ID: fmt.Sprintf("i-%02d", w.launched), Addr: fmt.Sprintf("10.0.%d.4", w.launched), Launched: time.Now(), hasPods: true}
 	g.machines = append(g.machines, m)
 	return m
 }

@@ -213,7 +213,7 @@ func (h *history) beginAction(a action, now time.Time) {
 		return
 	}
 	if h.findReplacement(id) == nil {
-		h.replacements = append(h.replacements, &replacement{Replacement: Replacement{Group: a.group, ID: id}})
+		h.replacements = append(h.replacements, &replacement{Group: a.group, ID: id})
 	}
 	h.findReplacement(id).began = now
 }

@@ -36,7 +36,7 @@ const assignedCheck = "a node of each control-plane instance group has the group
 func newDaemonSet(image string, list []netip.Addr) *appsv1.DaemonSet {
 	labels := map[string]string{"app.kubernetes.io/name": daemonSetName}
 	return &appsv1.DaemonSet{
-		ObjectMeta: metav1.ObjectMeta{Name: daemonSetName, Labels: labels},
+		Name: daemonSetName, Labels: labels,
 		Spec: appsv1.DaemonSetSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{

@@ -120,7 +120,7 @@ func (w *world) wantMTU(mtu string) {
 func (w *world) startPod(name, configMap string) {
 	p := kubetest.RunningPod(metav1.NamespaceSystem, name, "node", "cilium", nil)
 	p.UID, p.CreationTimestamp = types.UID(name), metav1.Now()
-	p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: configMap}}}}}
+	p.Spec.Volumes = []corev1.Volume{{ConfigMap: &corev1.ConfigMapVolumeSource{Name: configMap}}}
 	w.api.PutPod(p)
 }
 

@@ -196,7 +196,7 @@ func (k keeper) restart(ctx context.Context, a *attempt, uid types.UID) error {
 		}
 
 		err = k.env.Kube.PolicyV1().Evict(ctx, &policyv1.Eviction{
-			ObjectMeta:    metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name},
+			Namespace: p.Namespace, Name: p.Name,
 			DeleteOptions: &metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(uid))},
 		})
 		switch {

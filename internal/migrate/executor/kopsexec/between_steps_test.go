@@ -141,7 +141,7 @@ func TestTheApprovalPromptSaysWhatWasVerifiedAndWhatIsNext(t *testing.T) {
 			t.Fatalf("%+v, %v; want it to wait for approval", r, err)
 		}
 		anyTime := regexp.MustCompile(`\d\d:\d\d UTC`)
-		prompt := strings.ReplaceAll(r.Prompt.Lines(runstate.Commands{Target: shell.Target{Name: s.name}}, shell.Line{}).String(), s.name, "atlas.k8s.local")
+		prompt := strings.ReplaceAll(r.Prompt.Lines(runstate.Commands{Name: s.name}, shell.Line{}).String(), s.name, "atlas.k8s.local")
 		for _, want := range []string{
 			"Verified     6 workers replaced",
 			"cluster validation (step 8, )",

@@ -165,7 +165,7 @@ func (c *fakeCalico) RoundTrip(r *http.Request) (*http.Response, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	set := appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "calico-node", Generation: c.generation}, Status: c.status}
+	set := appsv1.DaemonSet{Namespace: metav1.NamespaceSystem, Name: "calico-node", Generation: c.generation, Status: c.status}
 	set.Spec.Template.Spec.PriorityClassName = "system-node-critical"
 	if c.onDelete {
 		set.Spec.UpdateStrategy.Type = appsv1.OnDeleteDaemonSetStrategyType

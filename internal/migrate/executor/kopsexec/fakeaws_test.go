@@ -98,7 +98,7 @@ func (s *setup) release(f plan.File) {
 	err := runstate.UpdateControl(s.t.Context(), s.store, s.name, runstate.RunID(f), func(c *runstate.Control) {
 		for pass := 1; pass < 9; pass++ {
 			for _, step := range f.Steps {
-				c.Approvals = append(c.Approvals, runstate.StoredApproval{Pass: pass, Step: journal.StepKey(step), Request: runstate.Request{By: "test"}})
+				c.Approvals = append(c.Approvals, runstate.StoredApproval{Pass: pass, Step: journal.StepKey(step), By: "test"})
 			}
 		}
 	})

@@ -121,8 +121,8 @@ func TestAKopsThatFailsHalfWayIsRunAgain(t *testing.T) {
 
 func (s *setup) blockEvictions() {
 	s.kube.PutBudget(policyv1.PodDisruptionBudget{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"},
-		Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}},
+		Namespace: "shop", Name: "web",
+		Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}},
 	}, 0)
 }
 

@@ -24,7 +24,7 @@ import (
 func (s *setup) startCilium(ready corev1.ConditionStatus) (stop func() (restarts int)) {
 	const addon = "networking.cilium.io"
 	labels := map[string]string{"addon.kops.k8s.io/name": addon}
-	set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: "cilium", UID: "cilium", Labels: labels}, Spec: appsv1.DaemonSetSpec{Selector: metav1.SetAsLabelSelector(labels)}}
+	set := &appsv1.DaemonSet{Name: "cilium", UID: "cilium", Labels: labels, Spec: appsv1.DaemonSetSpec{Selector: metav1.SetAsLabelSelector(labels)}}
 	if _, err := s.kube.Client(s.t).AppsV1().DaemonSets(metav1.NamespaceSystem).Create(s.t.Context(), set, metav1.CreateOptions{}); err != nil {
 		s.t.Fatal(err)
 	}
@@ -35,11 +35,9 @@ func (s *setup) startCilium(ready corev1.ConditionStatus) (stop func() (restarts
 			if name := "cilium-" + node; len(s.kube.Pods(name)) == 0 {
 				created++
 				s.kube.PutPod(corev1.Pod{
-					ObjectMeta: metav1.ObjectMeta{
-						Namespace: metav1.NamespaceSystem, Name: name, UID: types.UID(fmt.Sprint(created)), Labels: labels,
-						OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("DaemonSet"))},
-					},
-					Spec: corev1.PodSpec{NodeName: node}, Status: corev1.PodStatus{Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}},
+					Namespace: metav1.NamespaceSystem, Name: name, UID: types.UID(fmt.Sprint(created)), Labels: labels,
+					OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("DaemonSet"))},
+					Spec:            corev1.PodSpec{NodeName: node}, Status: corev1.PodStatus{Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}},
 				})
 			}
 		}
@@ -75,7 +73,7 @@ func TestARollbackRestartsTheAddonsOfControlPlaneNodes(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := controlPlaneSetup(t, 3)
 			f := s.migrateAndMark(plan.StepCanary)
-			s.kube.PutPod(corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "other"}, Spec: tt.other, Status: corev1.PodStatus{Phase: corev1.PodPending}})
+			s.kube.PutPod(corev1.Pod{Namespace: "shop", Name: "other", Spec: tt.other, Status: corev1.PodStatus{Phase: corev1.PodPending}})
 			stop := s.startCilium(tt.successors)
 			r, progress := s.reconcileOnce(f, reconcile.Config{Direction: journal.Back}, nil)
 			restarts, kept := stop(), s.executor(f, nil).DescribeKeptNodes(t.Context())

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -28,9 +27,9 @@ func TestOutsideAWSAPendingCriticalPodStopsTheRoll(t *testing.T) {
 			s.byHand(cluster.RoleControlPlane, 1)
 		}
 		s.kube.PutPod(corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "coredns-0"},
-			Spec:       corev1.PodSpec{PriorityClassName: "system-cluster-critical"},
-			Status:     corev1.PodStatus{Phase: corev1.PodPending},
+			Namespace: "kube-system", Name: "coredns-0",
+			Spec:   corev1.PodSpec{PriorityClassName: "system-cluster-critical"},
+			Status: corev1.PodStatus{Phase: corev1.PodPending},
 		})
 		r := s.runPlan(s.plan(cluster.None), reconcile.Config{}, runstate.EndedStopped)
 		if !strings.Contains(r.Why, "pod kube-system/coredns-0 is pending") || s.deleted > 0 || len(s.kube.Evicted()) > 0 {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -171,9 +170,9 @@ func TestAPendingCriticalPodIsNamedBeforeStep1AndStopsTheRollUnlessIgnored(t *te
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := fakeSetup(t, nil, "")
 		s.kube.PutPod(corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "coredns-0"},
-			Spec:       corev1.PodSpec{PriorityClassName: "system-cluster-critical"},
-			Status:     corev1.PodStatus{Phase: corev1.PodPending},
+			Namespace: "kube-system", Name: "coredns-0",
+			Spec:   corev1.PodSpec{PriorityClassName: "system-cluster-critical"},
+			Status: corev1.PodStatus{Phase: corev1.PodPending},
 		})
 		const failure = "system-cluster-critical pod kube-system/coredns-0 is pending"
 		f := s.plan(cluster.None)
@@ -199,9 +198,9 @@ func TestValidationIsNotJournaledAsPassedWhileItFails(t *testing.T) {
 			s.kube.PutNode(*n)
 		}
 		s.kube.PutPod(corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "coredns-0"},
-			Spec:       corev1.PodSpec{PriorityClassName: "system-cluster-critical"},
-			Status:     corev1.PodStatus{Phase: corev1.PodPending},
+			Namespace: "kube-system", Name: "coredns-0",
+			Spec:   corev1.PodSpec{PriorityClassName: "system-cluster-critical"},
+			Status: corev1.PodStatus{Phase: corev1.PodPending},
 		})
 		// A rollback replaces broken workers although the cluster never passes.
 		_, progress := s.reconcileOnce(f, reconcile.Config{Direction: journal.Back}, nil)
@@ -493,7 +492,7 @@ func TestALargeGroupIsNeitherSlowToBeginNorToCleanUp(t *testing.T) {
 		if err := s.find("1.36.2").Run(t.Context(), []string{"update", "cluster", "--name", s.name, "--create-kube-config=false", "--yes"}, func(string) {}); err != nil {
 			t.Fatal(err)
 		}
-		limited, err := typed.New(&rest.Config{Host: "http://api.example.net", Transport: s.kube, ContentConfig: rest.ContentConfig{ContentType: "application/json"}})
+		limited, err := typed.New(&rest.Config{Host: "http://api.example.net", Transport: s.kube, ContentType: "application/json"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,7 +18,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
-	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -126,11 +125,9 @@ func madeBy(f plan.File) string {
 func (s *setup) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.Executor {
 	s.t.Helper()
 	c := kopsexec.Config{
-		Config: step.Config{
-			Run: runstate.RunID(f), Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find(f.Problem.Release().LatestVersion()), OldKops: s.find(madeBy(f)),
-			Machines: s.operator, Infrastructure: s.operator, JoinWithin: max(time.Minute, 4*s.poll), Poll: cmp.Or(s.poll, 250*time.Millisecond),
-		},
-		Options: replace.Options{Etcd: fakeEtcd(nil), DrainWithin: time.Minute}, FloatingIPs: s.list,
+		Run: runstate.RunID(f), Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find(f.Problem.Release().LatestVersion()), OldKops: s.find(madeBy(f)),
+		Machines: s.operator, Infrastructure: s.operator, JoinWithin: max(time.Minute, 4*s.poll), Poll: cmp.Or(s.poll, 250*time.Millisecond),
+		Etcd: fakeEtcd(nil), DrainWithin: time.Minute, FloatingIPs: s.list,
 	}
 	c.FloatingIPs.Mesh = s.mesh
 	if change != nil {

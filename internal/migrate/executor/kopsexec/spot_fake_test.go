@@ -148,7 +148,7 @@ func (s *spotSetup) handleNotice(ctx context.Context, id string, taints bool) {
 	for len(pods) > 0 && time.Now().Before(end) {
 		var refused []corev1.Pod
 		for _, p := range pods {
-			eviction := &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}}
+			eviction := &policyv1.Eviction{Namespace: p.Namespace, Name: p.Name}
 			if health.IsEvictable(&p) && apierrors.IsTooManyRequests(api.PolicyV1().Evict(ctx, eviction)) {
 				refused = append(refused, p)
 			}

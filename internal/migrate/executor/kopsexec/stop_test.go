@@ -13,7 +13,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
-	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/lock"
@@ -223,7 +222,7 @@ func TestAbortRemovesTemporaryResources(t *testing.T) {
 }
 
 func TestAPlanWithAListOfAddressesIsForAWS(t *testing.T) {
-	_, err := kopsexec.New(kopsexec.Config{Config: step.Config{Problem: plan.Problem{Cluster: "a.k8s.local", Endpoints: plan.Addresses}}})
+	_, err := kopsexec.New(kopsexec.Config{Problem: plan.Problem{Cluster: "a.k8s.local", Endpoints: plan.Addresses}})
 	if err == nil || !strings.Contains(err.Error(), "or with --via terraform") {
 		t.Errorf("got %v", err)
 	}

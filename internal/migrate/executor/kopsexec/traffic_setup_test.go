@@ -12,7 +12,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -243,7 +242,7 @@ func (b *balancedSetup) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	s := corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "ingress"},
+		Namespace: "shop", Name: "ingress",
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeNodePort, ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyCluster,
 			Selector: map[string]string{"app": "ingress"}, Ports: []corev1.ServicePort{{Port: 80, NodePort: ingressNodePort}},

@@ -36,9 +36,9 @@ var (
 	ingressOnEachNode = workloadtest.Workload{Name: "ingress", Kind: workloadtest.DaemonSet, Startup: 20 * time.Second}
 	ingressWithState  = workloadtest.Workload{Name: "ingress", Kind: workloadtest.StatefulSet, Replicas: 2, Startup: 20 * time.Second}
 
-	onlyWorkerOfGroup   = trafficCase{name: "one worker behind its group's load balancer", workers: 1, pods: ingressPods(1), frontEnd: frontEnd{ofGroup: true}}
+	onlyWorkerOfGroup   = trafficCase{name: "one worker behind its group's load balancer", workers: 1, pods: ingressPods(1), ofGroup: true}
 	onlyWorkerOfService = trafficCase{name: "one worker behind a Service", workers: 1, pods: ingressPods(1)}
-	onlyWorkerWithLocal = trafficCase{name: "one worker with Local", workers: 1, pods: ingressPods(1), frontEnd: frontEnd{local: true}}
+	onlyWorkerWithLocal = trafficCase{name: "one worker with Local", workers: 1, pods: ingressPods(1), local: true}
 )
 
 // inBubble runs a parallel subtest in virtual time.
@@ -89,14 +89,14 @@ func (b *balancedSetup) stopBeforeControlPlane() *trace {
 func TestALoadBalancerKeepsAHealthyTargetInAMigrationAndItsRollback(t *testing.T) {
 	for _, c := range []trafficCase{
 		onlyWorkerOfGroup, onlyWorkerOfService, onlyWorkerWithLocal,
-		{name: "two workers behind their group's", workers: 2, maxAway: 2, pods: ingressPods(1), frontEnd: frontEnd{ofGroup: true}},
-		{name: "the group's, with a Local node port", workers: 3, maxAway: 3, pods: ingressPods(1), frontEnd: frontEnd{ofGroup: true, local: true}},
-		{name: "a DaemonSet", workers: 3, maxAway: 3, pods: ingressOnEachNode, frontEnd: frontEnd{local: true}},
-		{name: "a StatefulSet", workers: 3, maxAway: 3, pods: ingressWithState, frontEnd: frontEnd{local: true}},
-		{name: "no surge", workers: 3, noSurge: true, pods: ingressPods(2), frontEnd: frontEnd{local: true}},
-		{name: "no surge, the group's", workers: 2, noSurge: true, pods: ingressPods(1), frontEnd: frontEnd{ofGroup: true}},
-		{name: "denied, the group's", workers: 1, pods: ingressPods(1), frontEnd: frontEnd{ofGroup: true, denied: true}},
-		{name: "denied, Local", workers: 3, maxAway: 3, pods: ingressPods(1), frontEnd: frontEnd{local: true, denied: true}},
+		{name: "two workers behind their group's", workers: 2, maxAway: 2, pods: ingressPods(1), ofGroup: true},
+		{name: "the group's, with a Local node port", workers: 3, maxAway: 3, pods: ingressPods(1), ofGroup: true, local: true},
+		{name: "a DaemonSet", workers: 3, maxAway: 3, pods: ingressOnEachNode, local: true},
+		{name: "a StatefulSet", workers: 3, maxAway: 3, pods: ingressWithState, local: true},
+		{name: "no surge", workers: 3, noSurge: true, pods: ingressPods(2), local: true},
+		{name: "no surge, the group's", workers: 2, noSurge: true, pods: ingressPods(1), ofGroup: true},
+		{name: "denied, the group's", workers: 1, pods: ingressPods(1), ofGroup: true, denied: true},
+		{name: "denied, Local", workers: 3, maxAway: 3, pods: ingressPods(1), local: true, denied: true},
 	} {
 		inBubble(t, c.name, func(t *testing.T) {
 			b := c.setup(t, 1)
@@ -172,8 +172,8 @@ func TestAReplacementThatNeverJoinsLeavesTheOnlyWorkerInItsLoadBalancer(t *testi
 func TestARunDoesNotWaitForALoadBalancerWithoutGain(t *testing.T) {
 	for _, c := range []trafficCase{
 		{name: "other workers serve a Service", workers: 4, pods: ingressPods(2)},
-		{name: "other workers serve the group", workers: 4, pods: ingressPods(2), frontEnd: frontEnd{ofGroup: true}},
-		{name: "other workers serve, unasked", workers: 4, pods: ingressPods(2), frontEnd: frontEnd{denied: true}},
+		{name: "other workers serve the group", workers: 4, pods: ingressPods(2), ofGroup: true},
+		{name: "other workers serve, unasked", workers: 4, pods: ingressPods(2), denied: true},
 		{name: "the only worker cannot surge", workers: 1, noSurge: true, pods: ingressOnEachNode},
 	} {
 		inBubble(t, c.name, func(t *testing.T) {
@@ -188,7 +188,7 @@ func TestARunDoesNotWaitForALoadBalancerWithoutGain(t *testing.T) {
 
 func TestTheOnlyPodOfAStatefulSetLeavesWhenItsNextNodeIsRegistered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := trafficCase{workers: 1, pods: ingressWithState, frontEnd: frontEnd{local: true}}
+		c := trafficCase{workers: 1, pods: ingressWithState, local: true}
 		c.pods.Replicas = 1
 		b := c.setup(t, 1)
 

@@ -292,22 +292,22 @@ type obstacle struct {
 }
 
 var obstacles = []obstacle{
-	{Workload: workloadtest.Workload{Fault: workloadtest.ImageNotFound}, reason: "not found", showsInTrial: true},
-	{Workload: workloadtest.Workload{NodeSelector: oldLabel}, reason: "didn't match Pod's node affinity/selector"},
-	{Workload: workloadtest.Workload{VolumeZone: oldZone}, reason: "didn't match PersistentVolume's node affinity"},
-	{Workload: workloadtest.Workload{Fault: workloadtest.Crash}, reason: "CrashLoopBackOff"},
-	{Workload: workloadtest.Workload{Fault: workloadtest.Crash, NoProbe: true}, reason: "CrashLoopBackOff"},
-	{Workload: workloadtest.Workload{Fault: workloadtest.SandboxFails}, reason: "failed to assign an IP address", withoutEvents: "ContainerCreating", showsInTrial: true},
-	{Workload: workloadtest.Workload{Fault: workloadtest.MountFails}, reason: "hostPath type check failed", withoutEvents: "ContainerCreating", showsInTrial: true},
-	{Workload: workloadtest.Workload{Fault: workloadtest.AttachFails}, reason: "Could not attach volume", withoutEvents: "ContainerCreating"},
-	{Workload: workloadtest.Workload{Fault: workloadtest.CreateContainerError}, reason: "apparmor profile not found", showsInTrial: true},
-	{Workload: workloadtest.Workload{Fault: workloadtest.RunContainerError}, reason: "OCI runtime create failed"},
-	{Workload: workloadtest.Workload{Fault: workloadtest.NeverReady}, reason: "Readiness probe failed", withoutEvents: "is not ready"},
-	{Workload: workloadtest.Workload{Fault: workloadtest.CrashLater, WorksFor: 5 * time.Second}, reason: "CrashLoopBackOff"},
-	{Workload: workloadtest.Workload{Fault: workloadtest.ImageNotFound, PullsAlways: true}, reason: "not found", showsInTrial: true, hitsOldNodes: true},
-	{Workload: workloadtest.Workload{Fault: workloadtest.CreationDenied}, reason: "the image is not signed", showsInTrial: true, hitsOldNodes: true},
-	{Workload: workloadtest.Workload{Fault: workloadtest.SecretDeleted}, reason: `"legacy" not found`, showsInTrial: true, hitsOldNodes: true},
-	{Workload: workloadtest.Workload{Fault: workloadtest.ConfigMapDeleted}, reason: `"legacy" not found`, showsInTrial: true, hitsOldNodes: true},
+	{Fault: workloadtest.ImageNotFound, reason: "not found", showsInTrial: true},
+	{NodeSelector: oldLabel, reason: "didn't match Pod's node affinity/selector"},
+	{VolumeZone: oldZone, reason: "didn't match PersistentVolume's node affinity"},
+	{Fault: workloadtest.Crash, reason: "CrashLoopBackOff"},
+	{Fault: workloadtest.Crash, NoProbe: true, reason: "CrashLoopBackOff"},
+	{Fault: workloadtest.SandboxFails, reason: "failed to assign an IP address", withoutEvents: "ContainerCreating", showsInTrial: true},
+	{Fault: workloadtest.MountFails, reason: "hostPath type check failed", withoutEvents: "ContainerCreating", showsInTrial: true},
+	{Fault: workloadtest.AttachFails, reason: "Could not attach volume", withoutEvents: "ContainerCreating"},
+	{Fault: workloadtest.CreateContainerError, reason: "apparmor profile not found", showsInTrial: true},
+	{Fault: workloadtest.RunContainerError, reason: "OCI runtime create failed"},
+	{Fault: workloadtest.NeverReady, reason: "Readiness probe failed", withoutEvents: "is not ready"},
+	{Fault: workloadtest.CrashLater, WorksFor: 5 * time.Second, reason: "CrashLoopBackOff"},
+	{Fault: workloadtest.ImageNotFound, PullsAlways: true, reason: "not found", showsInTrial: true, hitsOldNodes: true},
+	{Fault: workloadtest.CreationDenied, reason: "the image is not signed", showsInTrial: true, hitsOldNodes: true},
+	{Fault: workloadtest.SecretDeleted, reason: `"legacy" not found`, showsInTrial: true, hitsOldNodes: true},
+	{Fault: workloadtest.ConfigMapDeleted, reason: `"legacy" not found`, showsInTrial: true, hitsOldNodes: true},
 }
 
 // brokenCluster returns the cluster of a seed, and what keeps its victim from moving. Obstacles and kinds take turns.

@@ -46,7 +46,7 @@ func TestWhoMayGoOnWithoutReadingTheAddons(t *testing.T) {
 		}
 
 		if c.hasStopped {
-			p := Previewed{Update: u, Answer: change.Answer{Changes: []drift.Change{edit}}, reviewer: &change.Reviewer{}}
+			p := Previewed{Update: u, Changes: []drift.Change{edit}, reviewer: &change.Reviewer{}}
 			p.seen.Cluster = &observe.Cluster{}
 			if err := p.Check(t.Context(), func(string) {}); err == nil {
 				t.Fatalf("%s: the run does not stop", what)

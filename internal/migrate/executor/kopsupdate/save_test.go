@@ -18,7 +18,7 @@ func (readOnlyStore) Put(context.Context, string, []byte, store.Version) (store.
 }
 
 func TestAnObjectThatCannotBeSavedStopsTheUpdate(t *testing.T) {
-	env := &step.Env{Config: step.Config{Store: readOnlyStore{}}}
+	env := &step.Env{Store: readOnlyStore{}}
 	edited := addondiff.Copy{Object: addondiff.Object{"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]any{"name": "coredns"}}}
 
 	err := Save(t.Context(), env, []addondiff.Copy{edited}, nil, runstate.Decisions{})

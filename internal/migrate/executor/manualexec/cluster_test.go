@@ -47,7 +47,7 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 	}
 	var st mem.Store
 	layout := store.Paths(spec.Name)
-	for _, doc := range strings.Split(string(manifest), "\n---\n") {
+	for doc := range strings.SplitSeq(string(manifest), "\n---\n") {
 		key := layout.Config()
 		if strings.Contains(doc, "kind: InstanceGroup") {
 			one := doc[strings.Index(doc, "  name: ")+len("  name: "):]
@@ -75,7 +75,7 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 	}
 	observeOnce := func(w *exposed) (done cloud.Answer, err error) {
 		problem := problem.FromSpec(spec, kops.Release135, plan.Options{To: cluster.Hybrid, Via: plan.Terraform})
-		r := observer{Cluster: Cluster{Env: step.NewEnv(step.Config{Store: &st, Provider: w}), Spec: spec, Plan: plan.Plan{Problem: problem}}, controllers: &controllerprobe.Cache{Prober: w}}
+		r := observer{Env: step.NewEnv(step.Config{Store: &st, Provider: w}), Spec: spec, Plan: plan.Plan{Problem: problem}, controllers: &controllerprobe.Cache{Prober: w}}
 		seen, err := r.observe(t.Context())
 		if err != nil {
 			return "", err

@@ -11,7 +11,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
-	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Plans of earlier releases have lists of targets that leave resources out.
@@ -30,7 +29,7 @@ func TestADryRunHasTheCommandsThatTheRunPrints(t *testing.T) {
 	pl := found(t)
 	w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}, nodes: machines(pl.Problem)}
 	e := New(Config{Problem: pl.Problem, Observe: w.observe, Workspace: func() plan.Workspace {
-		return plan.Workspace{Dir: "my infra", Target: shell.Target{KopsBinary: "./kops-1.36"}}
+		return plan.Workspace{Dir: "my infra", KopsBinary: "./kops-1.36"}
 	}})
 	p, err := reconcile.DryRun(t.Context(), reconcile.Config{Plan: plan.NewFile(pl, nil), Store: &mem.Store{}, Executor: e, Owner: "test"}, true)
 	if err != nil || len(p.Steps) != len(pl.Steps) {

@@ -26,7 +26,7 @@ const (
 // lifetime ends the pod of a process that was killed.
 func New(name, node string, lifetime time.Duration) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{managedBy: "muster"}},
+		Name: name, Labels: map[string]string{managedBy: "muster"},
 		Spec: corev1.PodSpec{
 			NodeName: node, HostNetwork: true, RestartPolicy: corev1.RestartPolicyNever, AutomountServiceAccountToken: new(false),
 			TerminationGracePeriodSeconds: new(int64(0)), ActiveDeadlineSeconds: new(int64(lifetime.Seconds())),

@@ -56,7 +56,7 @@ func (c *rollCluster) observeRollouts(ctx context.Context, inv *inventory) (roll
 			}
 
 			rollouts = append(rollouts, roll.Rollout{
-				Failure: roll.Failure{Subject: d.String(), Reason: d.Progress()}, Advanced: d.Advanced, Stalled: !d.IsAdvancing(),
+				Subject: d.String(), Reason: d.Progress(), Advanced: d.Advanced, Stalled: !d.IsAdvancing(),
 			})
 			for _, p := range podsOf[d.Ref] {
 				if d.IsAdvancing() && !p.hasTrouble {

@@ -27,7 +27,7 @@ func (api withDaemonSet) RoundTrip(r *http.Request) (*http.Response, error) {
 		return api.Server.RoundTrip(r)
 	}
 
-	set := appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "calico-node"}}
+	set := appsv1.DaemonSet{Namespace: metav1.NamespaceSystem, Name: "calico-node"}
 	set.Spec.Template.Spec.PriorityClassName = "system-node-critical"
 	set.Status = appsv1.DaemonSetStatus{DesiredNumberScheduled: 30, CurrentNumberScheduled: 30}
 	api.state(&set, int32(time.Since(api.began).Minutes()))

@@ -35,20 +35,19 @@ func TestMarked(t *testing.T) {
 	} {
 		a, server := newAddons(t)
 		record(t, a, cilium, tt.applied)
-		node := corev1.Node{ObjectMeta: metav1.ObjectMeta{
+		node := corev1.Node{
 			Name: "i-1", Annotations: map[string]string{kops.NeedsUpdateAnnotation: ""},
 			ManagedFields: []metav1.ManagedFieldsEntry{{
 				Manager: tt.manager, Time: &tt.marked, FieldsV1: metav1.NewFieldsV1(`{"f:metadata":{"f:annotations":{"f:kops.k8s.io/needs-update":{}}}}`),
-			}},
-		}}
+			}}}
 		labels := map[string]string{"k8s-app": "agent"}
 		server.PutPod(corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: "agent-1", Namespace: metav1.NamespaceSystem, Labels: labels, OwnerReferences: []metav1.OwnerReference{{UID: "agent", Controller: new(true)}}},
-			Spec:       corev1.PodSpec{NodeName: node.Name}, Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: tt.container}}},
+			Name: "agent-1", Namespace: metav1.NamespaceSystem, Labels: labels, OwnerReferences: []metav1.OwnerReference{{UID: "agent", Controller: new(true)}},
+			Spec: corev1.PodSpec{NodeName: node.Name}, Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: tt.container}}},
 		})
 		if _, err := a.Kube.AppsV1().DaemonSets(metav1.NamespaceSystem).Create(t.Context(), &appsv1.DaemonSet{
-			ObjectMeta: metav1.ObjectMeta{Name: "agent", UID: "agent", Labels: map[string]string{"addon.kops.k8s.io/name": tt.addon}},
-			Spec:       appsv1.DaemonSetSpec{Selector: &metav1.LabelSelector{MatchLabels: labels}},
+			Name: "agent", UID: "agent", Labels: map[string]string{"addon.kops.k8s.io/name": tt.addon},
+			Spec: appsv1.DaemonSetSpec{Selector: &metav1.LabelSelector{MatchLabels: labels}},
 		}, metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)
 		}

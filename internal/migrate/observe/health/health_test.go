@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
@@ -49,9 +48,9 @@ func TestPodFailure(t *testing.T) {
 		{"system-node-critical", "Failed", []corev1.ContainerStatus{{Name: "agent"}}, "system-node-critical pod shop/a is not ready (agent)"},
 	} {
 		f, fails := health.PodFailure(&corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "a"},
-			Spec:       corev1.PodSpec{PriorityClassName: test.priority},
-			Status:     corev1.PodStatus{Phase: test.phase, ContainerStatuses: test.containers},
+			Namespace: "shop", Name: "a",
+			Spec:   corev1.PodSpec{PriorityClassName: test.priority},
+			Status: corev1.PodStatus{Phase: test.phase, ContainerStatuses: test.containers},
 		})
 		if fails != (test.want != "") || fails && f.String() != test.want {
 			t.Errorf("%s, %s: got %q, %t; want %q", test.priority, test.phase, f, fails, test.want)

@@ -13,7 +13,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
 	"github.com/muster-dev/muster/internal/kube/typed"
@@ -118,7 +117,7 @@ const database = `{"spec": {"replicas": 3, "updateStrategy": {"rollingUpdate": {
 			"lifecycle": {"postStart": {}}, "envFrom": [{"configMapRef": {"name": "settings"}}]}]}}}}`
 
 func nextDatabasePod(t *testing.T, name string) *corev1.Pod {
-	running := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{NodeName: "old", Containers: []corev1.Container{{Image: "db:1"}}}}
+	running := &corev1.Pod{Name: name, Spec: corev1.PodSpec{NodeName: "old", Containers: []corev1.Container{{Image: "db:1"}}}}
 	return ownerOf(t, "apps/v1", "StatefulSet", database).NextPod(running)
 }
 

@@ -231,7 +231,7 @@ func (o Owner) addClaims(p *corev1.Pod) {
 
 	for _, name := range o.claimTemplates {
 		claim := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name + "-" + p.Name}
-		p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: claim}})
+		p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: name, PersistentVolumeClaim: claim})
 	}
 }
 

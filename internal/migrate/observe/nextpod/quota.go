@@ -41,7 +41,7 @@ func parseQuantities(text string) corev1.ResourceList {
 // fitsWithout reports whether the quota would admit the pod if some of what is used were freed.
 func (q exceededQuota) fitsWithout(freed corev1.ResourceList) bool {
 	for name, requested := range q.requested {
-		total := q.used[name].DeepCopy()
+		total := q.used[name]
 		total.Add(requested)
 		total.Sub(freed[name])
 

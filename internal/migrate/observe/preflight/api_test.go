@@ -19,7 +19,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/shell"
 	"github.com/muster-dev/muster/internal/testing/porttest"
 	"github.com/muster-dev/muster/internal/testing/testca"
 )
@@ -65,7 +64,7 @@ func writeKubeconfig(t *testing.T, contexts map[string]entry) string {
 	return path
 }
 
-func export() Export { return Export{Target: shell.Target{Name: atlas, KopsBinary: "kops-1.36"}} }
+func export() Export { return Export{Name: atlas, KopsBinary: "kops-1.36"} }
 
 // noDNS fails every request as a resolver without the name does.
 type noDNS struct{}

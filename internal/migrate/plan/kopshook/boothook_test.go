@@ -97,7 +97,7 @@ func TestABoothookIsRefusedWhereItCannotWork(t *testing.T) {
 		"an address that no server can have":         {group, func(c *Config) { c.Servers = []netip.Addr{netip.IPv6Loopback()} }, "server ::1"},
 		"a name that a shell would read":             {group, func(c *Config) { c.Cluster = "a'$(reboot)" }, "not safe to use in a script"},
 		"an empty list, which could not come back":   {"kind: InstanceGroup\nspec:\n  additionalUserData: []\n", func(*Config) {}, "could not restore it"},
-		"no manifest": {"a: [", func(*Config) {}, "not a kOps manifest"},
+		"no manifest":                                {"a: [", func(*Config) {}, "not a kOps manifest"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := testConfig

@@ -78,27 +78,27 @@ func lyraSeen() (*cloud.Observation, plan.Stored) {
 	}
 	healthy := []cloud.Target{{ID: "m1", Health: cloud.TargetHealthy}}
 	return &cloud.Observation{
-			Cluster: "lyra.k8s.local", Cloud: cluster.AWS,
-			Groups: []cloud.Group{
-				{Name: "masters", Role: cluster.RoleControlPlane, Template: cloud.Template{Version: "1", Boot: bootGossip}, Instances: []cloud.Instance{instance("m1")}},
-				{Name: "nodes", Role: cluster.RoleNode, Template: cloud.Template{Version: "1", Boot: bootGossip}, Instances: []cloud.Instance{instance("w1"), instance("w2")}},
-			},
-			LoadBalancers: []cloud.LoadBalancer{{
-				Name: "api", Class: "network", Addresses: []netip.Addr{netip.MustParseAddr("10.80.0.9"), netip.MustParseAddr("10.80.32.9"), netip.MustParseAddr("198.51.100.7")},
-				Listeners: []cloud.Listener{{Port: 443, Targets: healthy}},
-			}},
-			Network: cloud.Network{Rules: []cloud.Rule{{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Protocol: "all", High: 65535}}},
-			Roles: []cloud.Role{{Name: "nodes.lyra.k8s.local", Roles: []cluster.Role{cluster.RoleNode}, Kind: cloud.KindPolicy, Policies: map[string]string{"nodes": `{
+		Cluster: "lyra.k8s.local", Cloud: cluster.AWS,
+		Groups: []cloud.Group{
+			{Name: "masters", Role: cluster.RoleControlPlane, Template: cloud.Template{Version: "1", Boot: bootGossip}, Instances: []cloud.Instance{instance("m1")}},
+			{Name: "nodes", Role: cluster.RoleNode, Template: cloud.Template{Version: "1", Boot: bootGossip}, Instances: []cloud.Instance{instance("w1"), instance("w2")}},
+		},
+		LoadBalancers: []cloud.LoadBalancer{{
+			Name: "api", Class: "network", Addresses: []netip.Addr{netip.MustParseAddr("10.80.0.9"), netip.MustParseAddr("10.80.32.9"), netip.MustParseAddr("198.51.100.7")},
+			Listeners: []cloud.Listener{{Port: 443, Targets: healthy}},
+		}},
+		Network: cloud.Network{Rules: []cloud.Rule{{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Protocol: "all", High: 65535}}},
+		Roles: []cloud.Role{{Name: "nodes.lyra.k8s.local", Roles: []cluster.Role{cluster.RoleNode}, Kind: cloud.KindPolicy, Policies: map[string]string{"nodes": `{
 				"Version": "2012-10-17", "Statement": [
 				{"Effect": "Allow", "Action": ["ec2:DescribeInstances", "kms:GenerateRandom"], "Resource": "*"},
 				{"Effect": "Allow", "Action": "s3:Get*", "Resource": "arn:aws:s3:::state/lyra.k8s.local/igconfig/node/*"}]}`}}, {
-				Name: "masters.lyra.k8s.local", Roles: []cluster.Role{cluster.RoleControlPlane}, Kind: cloud.KindPolicy,
-				Policies: map[string]string{"masters": `{"Statement": {"Effect": "Allow", "Action": "kms:GenerateRandom", "Resource": "*"}}`},
-			}},
-		}, plan.Stored{
-			Rendered:   map[string]bool{"masters": false, "nodes": false},
-			Controller: cloud.Yes,
-		}
+			Name: "masters.lyra.k8s.local", Roles: []cluster.Role{cluster.RoleControlPlane}, Kind: cloud.KindPolicy,
+			Policies: map[string]string{"masters": `{"Statement": {"Effect": "Allow", "Action": "kms:GenerateRandom", "Resource": "*"}}`},
+		}},
+	}, plan.Stored{
+		Rendered:   map[string]bool{"masters": false, "nodes": false},
+		Controller: cloud.Yes,
+	}
 }
 
 // takeRandomness takes from the workers' role what kOps 1.36 no longer grants.

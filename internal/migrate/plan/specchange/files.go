@@ -67,7 +67,7 @@ func (c Changes) applyToFile(data []byte) (edited []byte, found []string, err er
 			continue
 		}
 		text, err := c.Objects[i].ApplyTo(object.data)
-		if at := new(spec.Error); errors.As(err, &at) && at.Line > 0 {
+		if at, ok := errors.AsType[*spec.Error](err); ok && at.Line > 0 {
 			at.Line += object.line - 1
 		}
 		if err != nil {

@@ -70,7 +70,7 @@ func OfStep(p plan.Problem, id plan.StepID, now Current) (Changes, error) {
 // AfterRollback returns the spec edits that stand after a rollback: those of the plan's first kept steps, and the
 // reverse of the other steps' edits. No rollback takes the API's only load balancer out of the spec.
 func AfterRollback(pl plan.Plan, kept int, now Current) (Changes, error) {
-	c := collector{Changes: Changes{Cluster: pl.Problem.Cluster}, problem: pl.Problem, now: now}
+	c := collector{Cluster: pl.Problem.Cluster, problem: pl.Problem, now: now}
 	for i, s := range pl.Steps {
 		id := s.ID
 		switch {

@@ -76,8 +76,8 @@ func (d *Dir) newChecker(s Step) (*checker, error) {
 		return nil, err
 	}
 	c := &checker{
-		Result: Result{Step: s.ID, Changes: []ResourceChange{}, Problems: []Problem{}},
-		dir:    d, step: s, stages: st, selected: d.selectResources(s, st),
+		Step: s.ID, Changes: []ResourceChange{}, Problems: []Problem{},
+		dir: d, step: s, stages: st, selected: d.selectResources(s, st),
 		byAddress: map[string]*resource{}, allowed: map[*resource]bool{}, covered: map[*resource]bool{},
 	}
 	for _, r := range d.resources {

@@ -6,6 +6,7 @@
 package report
 
 import (
+	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -196,8 +197,7 @@ type JournalRef struct {
 // with its step 1.
 func (m Migration) ReplacedInLastPass(d journal.Direction) map[string]int {
 	count := map[string]int{}
-	for i := len(m.Steps) - 1; i >= 0; i-- {
-		s := m.Steps[i]
+	for _, s := range slices.Backward(m.Steps) {
 		if s.Direction != d || s.Status == StepRolledBack {
 			continue
 		}

@@ -111,7 +111,7 @@ func query(ctx context.Context, server netip.AddrPort, name string) (dnsmessage.
 	}
 
 	answer, err := exchange(ctx, server, dnsmessage.Message{
-		Header:    dnsmessage.Header{ID: uint16(rand.Uint32())},
+		ID:        uint16(rand.Uint32()),
 		Questions: []dnsmessage.Question{{Name: asked, Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}},
 	})
 	if err != nil {

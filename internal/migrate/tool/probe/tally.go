@@ -51,7 +51,7 @@ func (t *Tally) Add(s Sample) {
 	}
 	p := t.paths[s.Path]
 	if p == nil {
-		p = &pathTally{Figures: Figures{Path: s.Path}}
+		p = &pathTally{Path: s.Path}
 		t.paths[s.Path] = p
 	}
 	p.Sent++

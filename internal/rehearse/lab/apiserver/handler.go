@@ -121,7 +121,7 @@ func readObject(r *http.Request, object any, mediaType string) error {
 			fmt.Sprintf("content type %q is not %s", r.Header.Get("Content-Type"), mediaType)}
 	}
 	body, err := io.ReadAll(r.Body)
-	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
+	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return &apiError{http.StatusRequestEntityTooLarge, "RequestEntityTooLarge",
 			fmt.Sprintf("the body is larger than %d bytes", tooLarge.Limit)}
 	}
@@ -159,8 +159,8 @@ func writeError(w http.ResponseWriter, err error) {
 		known = &apiError{http.StatusInternalServerError, "InternalError", err.Error()}
 	}
 	writeJSON(w, known.code, status{
-		typeMeta: typeMeta{Kind: "Status", APIVersion: "v1"},
-		Status:   "Failure", Message: known.message, Reason: known.reason, Code: known.code,
+		Kind: "Status", APIVersion: "v1",
+		Status: "Failure", Message: known.message, Reason: known.reason, Code: known.code,
 	})
 }
 

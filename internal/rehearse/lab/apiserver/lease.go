@@ -206,7 +206,7 @@ func wantedSlice(tx *transaction, current *endpointSlice) (*endpointSlice, error
 		return nil, err
 	}
 	desired := &endpointSlice{
-		typeMeta:    typeMeta{Kind: "EndpointSlice", APIVersion: "discovery.k8s.io/v1"},
+		Kind: "EndpointSlice", APIVersion: "discovery.k8s.io/v1",
 		AddressType: "IPv4",
 	}
 	if current != nil {

@@ -21,6 +21,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -194,12 +195,7 @@ func (l *lab) start(t *testing.T, name, advertise string) *server {
 		t.Fatal(err)
 	}
 	eventually(t, advertise+" is in the EndpointSlice", func() bool {
-		for _, addr := range s.endpoints(t) {
-			if addr == host {
-				return true
-			}
-		}
-		return false
+		return slices.Contains(s.endpoints(t), host)
 	})
 	return s
 }

@@ -91,7 +91,7 @@ func (s *server) listNodes(r *http.Request) (any, error) {
 	if err := rejectUnsupportedParams(r, "labelSelector", "fieldSelector", "watch", "continue"); err != nil {
 		return nil, err
 	}
-	answer := list[node]{typeMeta: typeMeta{Kind: "NodeList", APIVersion: "v1"}, Items: []node{}}
+	answer := list[node]{Kind: "NodeList", APIVersion: "v1", Items: []node{}}
 	err := s.store.view(r.Context(), func(tx *transaction) error {
 		revision, err := tx.readRevision()
 		if err != nil {
@@ -181,7 +181,7 @@ func (s *server) deleteNode(r *http.Request) (any, error) {
 		_, err := tx.nextRevision()
 		return err
 	})
-	return status{typeMeta: typeMeta{Kind: "Status", APIVersion: "v1"}, Status: "Success", Code: http.StatusOK}, err
+	return status{Kind: "Status", APIVersion: "v1", Status: "Success", Code: http.StatusOK}, err
 }
 
 func (s *server) replaceNodeStatus(r *http.Request) (any, error) {

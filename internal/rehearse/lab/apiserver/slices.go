@@ -36,7 +36,7 @@ func (s *server) listSlices(r *http.Request) (any, error) {
 		return nil, err
 	}
 	answer := list[endpointSlice]{
-		typeMeta: typeMeta{Kind: "EndpointSliceList", APIVersion: "discovery.k8s.io/v1"},
+		Kind: "EndpointSliceList", APIVersion: "discovery.k8s.io/v1",
 		Metadata: listMeta{ResourceVersion: strconv.FormatUint(now.revision, 10)},
 		Items:    []endpointSlice{},
 	}

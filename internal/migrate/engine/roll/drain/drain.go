@@ -250,7 +250,7 @@ func (d *drainer) evictPod(ctx, waits context.Context, p corev1.Pod) error {
 		}
 
 		err := d.Client.PolicyV1().Evict(ctx, &policyv1.Eviction{
-			ObjectMeta:    metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name},
+			Namespace: p.Namespace, Name: p.Name,
 			DeleteOptions: &metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(p.UID))},
 		})
 		switch {

@@ -106,8 +106,8 @@ func TestRequestsThatTheAPIServerDoesNotAnswerAreRetried(t *testing.T) {
 func refusal(t *testing.T, code int, reason metav1.StatusReason, cause metav1.CauseType) *http.Response {
 	t.Helper()
 	data, err := json.Marshal(metav1.Status{
-		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
-		Status:   metav1.StatusFailure, Code: int32(code), Reason: reason, Message: "no",
+		Kind: "Status", APIVersion: "v1",
+		Status: metav1.StatusFailure, Code: int32(code), Reason: reason, Message: "no",
 		Details: &metav1.StatusDetails{Causes: []metav1.StatusCause{{Type: cause}}},
 	})
 	if err != nil {

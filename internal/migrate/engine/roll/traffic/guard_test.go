@@ -55,8 +55,8 @@ func newSite() *site {
 
 func readyPod(name, node, ip string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name), Labels: map[string]string{"app": "web"}},
-		Spec:       corev1.PodSpec{NodeName: node},
+		Namespace: "shop", Name: name, UID: types.UID(name), Labels: map[string]string{"app": "web"},
+		Spec: corev1.PodSpec{NodeName: node},
 		Status: corev1.PodStatus{
 			PodIP: ip, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()}},
 		},

@@ -275,7 +275,7 @@ func (n oneNamespace) RoundTrip(r *http.Request) (*http.Response, error) {
 func (b *realBench) begin() {
 	ignoresNothing := func(health.Ref, string) bool { return false }
 	b.watch = workload.NewWatch(workload.Config{
-		Rules:  workload.Rules{Ignores: ignoresNothing, MinReady: 2 * time.Second, Timeout: drainTimeout, JoinTimeout: time.Minute},
+		Ignores: ignoresNothing, MinReady: 2 * time.Second, Timeout: drainTimeout, JoinTimeout: time.Minute,
 		Client: b.ownClient(),
 		Log:    func(line string) { b.notes = append(b.notes, line) },
 		GiveUp: func(name, why string) error { return fmt.Errorf("%s is given up: %s", name, why) },

@@ -84,7 +84,7 @@ func (b *realBench) limit(hard string) {
 
 // dryRun returns the answer to an administrator's pod named probe.
 func (b *realBench) dryRun() error {
-	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "probe"}}
+	p := &corev1.Pod{Name: "probe"}
 	p.Spec = corev1.PodSpec{ServiceAccountName: "app", Containers: []corev1.Container{{Name: "main", Image: "probe"}}}
 	_, err := b.api.Client.CoreV1().Pods(b.namespace).Create(b.Context(), p, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 

@@ -109,7 +109,7 @@ func (w *Watch) nextPod(ctx context.Context, ref health.Ref, pod string) (*corev
 		return nil, err
 	}
 
-	running := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: pod}}
+	running := &corev1.Pod{Name: pod}
 	if owner.NeedsRunningPod(pod) {
 		running, err = w.Client.CoreV1().Pods(ref.Namespace).Get(ctx, pod, metav1.GetOptions{})
 	}
@@ -247,7 +247,7 @@ func (w *Watch) deletePod(ctx context.Context, id podID) error {
 func (w *Watch) removePod(ctx context.Context, id podID) error {
 	options := metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(id.UID))}
 
-	err := w.Client.PolicyV1().Evict(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: id.Namespace, Name: id.Name}, DeleteOptions: &options})
+	err := w.Client.PolicyV1().Evict(ctx, &policyv1.Eviction{Namespace: id.Namespace, Name: id.Name, DeleteOptions: &options})
 	if !apierrors.IsTooManyRequests(err) {
 		return unlessGone(err)
 	}

@@ -210,7 +210,7 @@ func (w *Watch) BeginDrain(node string) *Drain {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	d := &Drain{watch: w, drainRequest: drainRequest{node: node}}
+	d := &Drain{watch: w, node: node}
 	w.drains = append(w.drains, d)
 
 	return d

@@ -300,7 +300,7 @@ func TestAResumedWatchOpensAllNodesOfALargeClusterDespiteFailures(t *testing.T) 
 		b := newBench(t)
 		for n := range 1000 {
 			taints := []corev1.Taint{{Key: drain.ClosedTaint, Effect: corev1.TaintEffectNoSchedule}}
-			b.server.PutNode(corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("closed-", n)}, Spec: corev1.NodeSpec{Taints: taints}})
+			b.server.PutNode(corev1.Node{Name: fmt.Sprint("closed-", n), Spec: corev1.NodeSpec{Taints: taints}})
 		}
 		b.stored = []byte(`{"accounts":null,"fenced":true}`)
 

@@ -102,7 +102,7 @@ func (w *world) setOwner(kind, name string, settings ...string) {
 		if apiVersion == "" {
 			apiVersion = "apps/v1"
 		}
-		o = nextpod.Owner{Ref: health.Ref{APIVersion: apiVersion, Kind: kind, Namespace: "shop", Name: name}, UID: types.UID(name), Wanted: 1, HasReplicas: true}
+		o = nextpod.Owner{APIVersion: apiVersion, Kind: kind, Namespace: "shop", Name: name, UID: types.UID(name), Wanted: 1, HasReplicas: true}
 	}
 
 	for _, setting := range settings {
@@ -129,7 +129,7 @@ func (w *world) setOwner(kind, name string, settings ...string) {
 			o.Refusal = messages[value]
 		case "budget-forbids":
 			spec := policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt32(0)), Selector: &metav1.LabelSelector{}}
-			w.namespace.Budgets = []policyv1.PodDisruptionBudget{{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}}
+			w.namespace.Budgets = []policyv1.PodDisruptionBudget{{Name: name, Spec: spec}}
 		default:
 			panic("unknown setting " + setting)
 		}
@@ -155,7 +155,7 @@ var messages = map[string]string{
 // addPod adds a pod of the workload whose name begins its own, or else one without a controller.
 func (w *world) addPod(name string) *corev1.Pod {
 	w.serial++
-	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(fmt.Sprint(w.serial)), CreationTimestamp: metav1.NewTime(w.now)}}
+	p := &corev1.Pod{Namespace: "shop", Name: name, UID: types.UID(fmt.Sprint(w.serial)), CreationTimestamp: metav1.NewTime(w.now)}
 	p.Labels, p.Spec.Containers = map[string]string{}, []corev1.Container{{Name: "main"}}
 	p.Status = corev1.PodStatus{Phase: corev1.PodPending, StartTime: new(metav1.NewTime(w.now))}
 
@@ -214,7 +214,7 @@ func (w *world) setSpec(p *corev1.Pod, trait string) bool {
 	case "critical":
 		p.Spec.PriorityClassName = "system-node-critical"
 	case "claim":
-		p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}}
+		p.Spec.Volumes = []corev1.Volume{{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}
 	case "do-not-disrupt":
 		p.Annotations = map[string]string{"karpenter.sh/do-not-disrupt": "true"}
 	case "protected":
@@ -311,7 +311,7 @@ func (w *world) answer(r read) fact {
 	case readNamespace:
 		f.namespace = w.namespace
 	case readAdmission:
-		f.next = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main"}}}}
+		f.next = &corev1.Pod{Namespace: "shop", Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main"}}}}
 		f.next.Spec.NodeName, f.admission.Refusal = w.nodeNames[name], w.refusals[name]
 		f.admission.Temporary = w.refusals[name] == messages["webhook"]
 		if w.denied["create"] {
