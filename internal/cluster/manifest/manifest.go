@@ -193,8 +193,8 @@ func (c Config) region(zone string) string {
 	case cluster.DigitalOcean, cluster.Linode:
 		return zone
 	case cluster.GCE, cluster.Azure:
-		if i := strings.LastIndexByte(zone, '-'); i > 0 {
-			return zone[:i]
+		if region, _, _ := strings.CutLast(zone, "-"); region != "" {
+			return region
 		}
 		return zone
 	default:

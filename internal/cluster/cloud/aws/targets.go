@@ -111,12 +111,12 @@ func balancerNameOf(dnsName string) (name string, ok bool) {
 
 	label, domain, _ := strings.Cut(dnsName, ".")
 	label = strings.TrimPrefix(label, "internal-")
-	end := strings.LastIndex(label, "-")
-	if end < 1 || end > longestName || !strings.Contains("."+domain, ".elb.") {
+	name, _, hasID := strings.CutLast(label, "-")
+	if !hasID || name == "" || len(name) > longestName || !strings.Contains("."+domain, ".elb.") {
 		return "", false
 	}
 
-	return label[:end], true
+	return name, true
 }
 
 // classicTargets returns the instances of a Classic Load Balancer, once for each port to which it sends.

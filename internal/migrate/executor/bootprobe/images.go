@@ -135,8 +135,8 @@ func pullOf(pod *corev1.Pod, container string) (pulled bool, failure string) {
 
 // causeOf returns the end of the kubelet's message about an image, whose beginning names the image several times.
 func causeOf(message, image string) string {
-	if at := strings.LastIndex(message, image); at >= 0 {
-		message = cmp.Or(strings.TrimLeft(message[at+len(image):], `": `), message)
+	if _, cause, found := strings.CutLast(message, image); found {
+		message = cmp.Or(strings.TrimLeft(cause, `": `), message)
 	}
 	return humanize.Line(message)
 }
