@@ -109,7 +109,7 @@ func (e *cloudError) Unwrap() error { return e.error }
 
 // exitCode distinguishes bad input from transient failures.
 func exitCode(err error) int {
-	if asked, ok := errors.AsType[*cloudError](err); ok && !errors.Is(err, cloud.ErrUsage) {
+	if _, ok := errors.AsType[*cloudError](err); ok && !errors.Is(err, cloud.ErrUsage) {
 		return exitFailed
 	}
 	return exitUsage

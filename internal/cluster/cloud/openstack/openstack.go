@@ -216,7 +216,7 @@ func listAll[T any](ctx context.Context, attempt string, pager pagination.Pager,
 
 // explainEndpoint explains that the catalogue does not have a service.
 func (s *session) explainEndpoint(attempt string, err error) error {
-	if missing, ok := errors.AsType[*gophercloud.ErrEndpointNotFound](err); ok {
+	if _, ok := errors.AsType[*gophercloud.ErrEndpointNotFound](err); ok {
 		return fmt.Errorf("%s: %w: the catalogue has no such service in region %q", attempt, cloud.ErrUsage, s.region.Region)
 	}
 	return rest.Classify(attempt, err)

@@ -16,7 +16,7 @@ var ErrEncrypted = errors.New("the key has a passphrase")
 // ReadKey reads a private key in PEM: OpenSSH's format, PKCS #8, PKCS #1 or SEC 1. The error never contains part of it.
 func ReadKey(data []byte) (ssh.Signer, error) {
 	signer, err := ssh.ParsePrivateKey(data)
-	if missing, ok := errors.AsType[*ssh.PassphraseMissingError](err); ok {
+	if _, ok := errors.AsType[*ssh.PassphraseMissingError](err); ok {
 		return nil, ErrEncrypted
 	}
 	if block, _ := pem.Decode(data); block != nil && block.Type == "ENCRYPTED PRIVATE KEY" {
