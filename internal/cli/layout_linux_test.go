@@ -35,7 +35,8 @@ func TestHelpOfEveryCommandIsReadableAndPasteable(t *testing.T) {
 				help := onTerminal(t, width, strings.TrimPrefix(cmd.CommandPath(), "muster")+" --help-all")
 				about := cmp.Or(cmd.Long, cmd.Short)
 				noLineIsWiderThan(t, width, help+helpOf(t, append(strings.Fields(cmd.CommandPath())[1:], "--help")...))
-				noWordIsBroken(t, help, about+"\n"+strings.Replace(cmd.UsageString(), "\nFlags:\n", "\n", 1)) // groups replace that title
+				usage := strings.NewReplacer("\nFlags:\n", "\n", "[=true|false]", "").Replace(cmd.UsageString()) // groups replace that title
+				noWordIsBroken(t, help, about+"\n"+usage)
 				paragraphsAreFilled(t, help)
 				examplesArePasteable(t, help, about+"\n"+cmd.Example)
 			})

@@ -16,6 +16,8 @@ const (
 	HelpWidth = 80
 	// flagColumn is where the description of a flag begins.
 	flagColumn = 26
+	// booleanValues is what pflag prints after the name of every switch. Help leaves it out, as the manual does.
+	booleanValues = "[=true|false]"
 )
 
 var (
@@ -35,7 +37,7 @@ func Help(cmd *cobra.Command, _ []string) {
 	about := paragraph.ReplaceAllStringFunc(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short))+"\n", func(text string) string {
 		return strings.Join(FillParagraph(text, HelpWidth), "\n") + "\n"
 	})
-	usage := flagLine.ReplaceAllStringFunc(arrangedUsage(cmd), wrapFlagHelpLine)
+	usage := flagLine.ReplaceAllStringFunc(strings.ReplaceAll(arrangedUsage(cmd), booleanValues, ""), wrapFlagHelpLine)
 	fmt.Fprint(cmd.OutOrStdout(), fitToWidth(indentedLine.ReplaceAllStringFunc(about, wrapExample)+"\n"+wrapExamplesSection(usage, cmd.Example), HelpWidth))
 }
 

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/identity"
@@ -44,6 +45,8 @@ func TestABodyThatNeverArrivesIsGivenUp(t *testing.T) {
 		if got := time.Since(start); got < bodyTimeout || got > 2*bodyTimeout {
 			t.Errorf("gave up after %s, want about %s", got, bodyTimeout)
 		}
+
+		synctest.Sleep(time.Second) // net/http lingers before it closes a connection with an unread body
 	})
 }
 

@@ -2,7 +2,7 @@ package policy
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -41,13 +41,12 @@ func Parse(file string, data []byte) (p Policy, err error) {
 	if len(data) > MaxPolicySize {
 		return p, r.errorAt(0, "document has %d bytes, over the limit of %d", len(data), MaxPolicySize)
 	}
-	r.dec = json.NewDecoder(bytes.NewReader(data))
-	r.dec.UseNumber()
+	r.dec = jsontext.NewDecoder(bytes.NewReader(data), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)) // object reports repeated names
 	if p, err = r.policy(true); err != nil {
 		return p, err
 	}
 	after := r.offsetOfNextToken()
-	if _, err := r.dec.Token(); !errors.Is(err, io.EOF) {
+	if _, err := r.dec.ReadToken(); !errors.Is(err, io.EOF) {
 		return p, r.errorAt(after, "unexpected text after the policy; put one policy in each file")
 	}
 	return p, nil
@@ -57,7 +56,7 @@ func Parse(file string, data []byte) (p Policy, err error) {
 type reader struct {
 	file string
 	data []byte
-	dec  *json.Decoder
+	dec  *jsontext.Decoder
 }
 
 func (r *reader) offsetAfterLastToken() int {
@@ -82,14 +81,13 @@ func (r *reader) errorAt(offset int, format string, args ...any) *SyntaxError {
 	return &SyntaxError{File: r.file, Line: line, Column: column, Msg: fmt.Sprintf(format, args...)}
 }
 
-func (r *reader) readJSONToken() (json.Token, error) {
-	t, err := r.dec.Token()
-	var syntax *json.SyntaxError
-	switch {
-	case errors.As(err, &syntax):
-		return nil, r.errorAt(int(syntax.Offset)-1, "not JSON: %v", err)
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return nil, r.errorAt(len(r.data), "document ends too early")
+func (r *reader) readJSONToken() (jsontext.Token, error) {
+	t, err := r.dec.ReadToken()
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return t, r.errorAt(len(r.data), "document ends too early")
+	}
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return t, r.errorAt(int(syntax.ByteOffset), "not JSON: %v", syntax.Err)
 	}
 	return t, err
 }
@@ -102,17 +100,17 @@ func (r *reader) object(what string, fold bool, member func(name string, at int)
 	if err != nil {
 		return err
 	}
-	if t != json.Delim('{') {
+	if t.Kind() != jsontext.KindBeginObject {
 		return r.errorAt(start, "%s is not an object", what)
 	}
 	seen := map[string]bool{}
-	for r.dec.More() {
+	for r.dec.PeekKind() != jsontext.KindEndObject {
 		at := r.offsetOfNextToken()
 		t, err := r.readJSONToken()
 		if err != nil {
 			return err
 		}
-		name, _ := t.(string) // the decoder allows nothing else
+		name := t.String()
 		unique := name
 		if fold {
 			unique = Fold(name)
@@ -182,7 +180,7 @@ func (r *reader) policyVersion() (p Policy, err error) {
 	found, start := false, r.offsetOfNextToken()
 	err = r.object("PolicyVersion", false, func(name string, _ int) error {
 		if name != "Document" {
-			return r.dec.Decode(new(json.RawMessage)) // its number and date
+			return r.dec.SkipValue() // its number and date
 		}
 		found = true
 		p, err = r.policy(false)
@@ -204,11 +202,11 @@ func (r *reader) parseStatementOrList() ([]Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t != json.Delim('[') {
+	if t.Kind() != jsontext.KindBeginArray {
 		return nil, r.errorAt(at, "Statement is neither an object nor a list of objects")
 	}
 	var all []Statement
-	for r.dec.More() {
+	for r.dec.PeekKind() != jsontext.KindEndArray {
 		s, err := r.parseStatement()
 		if err != nil {
 			return nil, err
@@ -282,11 +280,10 @@ func (r *reader) readJSONString(what string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	s, ok := t.(string)
-	if !ok {
+	if t.Kind() != jsontext.KindString {
 		return "", r.errorAt(at, "%s is not a string", what)
 	}
-	return s, nil
+	return t.String(), nil
 }
 
 // values reads one value or a list. Scalars that are not text are accepted only where AWS accepts them.
@@ -296,12 +293,12 @@ func (r *reader) values(what string, scalars bool) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t != json.Delim('[') {
+	if t.Kind() != jsontext.KindBeginArray {
 		s, err := r.value(what, t, at, scalars)
 		return []string{s}, err
 	}
 	all := []string{}
-	for r.dec.More() {
+	for r.dec.PeekKind() != jsontext.KindEndArray {
 		at := r.offsetOfNextToken()
 		t, err := r.readJSONToken()
 		if err != nil {
@@ -318,20 +315,16 @@ func (r *reader) values(what string, scalars bool) ([]string, error) {
 }
 
 // value returns the token t, read at offset at, as a string. With scalars it also accepts booleans, numbers and "".
-func (r *reader) value(what string, t json.Token, at int, scalars bool) (string, error) {
-	switch v := t.(type) {
-	case string:
-		if v == "" && !scalars {
+func (r *reader) value(what string, t jsontext.Token, at int, scalars bool) (string, error) {
+	switch t.Kind() {
+	case jsontext.KindString:
+		if t.String() == "" && !scalars {
 			return "", r.errorAt(at, "%s is an empty string", what)
 		}
-		return v, nil
-	case bool:
+		return t.String(), nil
+	case jsontext.KindTrue, jsontext.KindFalse, jsontext.KindNumber:
 		if scalars {
-			return strconv.FormatBool(v), nil
-		}
-	case json.Number:
-		if scalars {
-			return v.String(), nil
+			return t.String(), nil
 		}
 	}
 	return "", r.errorAt(at, "%s is neither a string nor a list of strings", what)

@@ -51,6 +51,8 @@ func TestParseErrorsHaveCauseAndPosition(t *testing.T) {
 		{"no JSON", `<xml>`, "p.json:1:1: not JSON"},
 		{"empty file", ``, "p.json:1:1: document ends too early"},
 		{"cut off", "{\"Statement\":\n [{", "p.json:2:4: document ends too early"},
+		{"a comma too many", `{"Statement":{"Action":["a:b",]}}`, "p.json:1:30: not JSON"},
+		{"a missing comma", "{\"Statement\":[]\n \"Id\":\"a\"}", "p.json:2:2: not JSON"},
 		{"a list", `[]`, "p.json:1:1: policy is not an object"},
 		{"two documents", `{"Statement":[]}{}`, "p.json:1:17: unexpected text after the policy"},
 		{"no statement", `{"Version":"2012-10-17"}`, "p.json:1:1: policy has no Statement"},

@@ -150,7 +150,7 @@ func TestAnErrorIsOneLineOfItsKind(t *testing.T) {
 	}{
 		"not allowed":        {ec2Error(403, "UnauthorizedOperation", "You are not authorized. Encoded authorization failure message: abcdef"), cloud.ErrDenied, "ec2:DescribeInstances: UnauthorizedOperation (403): You are not authorized.:", 1},
 		"an expired session": {ec2Error(400, "RequestExpired", "Request has expired."), cloud.ErrDenied, "log in again", 1},
-		"an expired token":   {ec2Error(403, "ExpiredToken", "The security token included in the request is expired"), cloud.ErrDenied, "log in again", 1},
+		"an expired token":   {ec2Error(403, "ExpiredToken", "The security token included in the request is expired"), cloud.ErrDenied, "log in again", 3}, // the SDK retries this code
 		"an unknown key":     {ec2Error(401, "AuthFailure", "AWS was not able to validate the provided access credentials"), cloud.ErrDenied, "access key", 1},
 		"an unknown client":  {ec2Error(403, "UnrecognizedClientException", "The security token included in the request is invalid"), cloud.ErrDenied, "does not know", 1},
 		"throttling":         {ec2Error(503, "RequestLimitExceeded", "Request limit exceeded."), cloud.ErrTransient, "throttled (RequestLimitExceeded)", 3},

@@ -114,6 +114,7 @@ func (m *manyTemplates) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return fmt.Sprintf("<item><launchTemplateId>lt-%d</launchTemplateId><launchTemplateName>nodes-%d</launchTemplateName><versionNumber>%d</versionNumber><defaultVersion>%v</defaultVersion><launchTemplateData><userData>%s</userData></launchTemplateData></item>", n, n, v, standard, data)
 	}
 	var b strings.Builder
+	root := r.Form.Get("Action") + "Response"
 	switch action := r.Form.Get("Action"); {
 	case action == "DescribeAutoScalingGroups":
 		for n := range m.groups {
@@ -127,7 +128,7 @@ func (m *manyTemplates) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 <Instances><member><InstanceId>i-%d</InstanceId><LifecycleState>InService</LifecycleState><LaunchTemplate><LaunchTemplateId>lt-%d</LaunchTemplateId><Version>%d</Version></LaunchTemplate></member></Instances>
 <Tags><member><Key>kops.k8s.io/instancegroup</Key><Value>nodes-%d</Value></member><member><Key>k8s.io/role/node</Key><Value>1</Value></member></Tags></member>`, n, n, n, n, launchedWith, n)
 		}
-		fmt.Fprintf(w, "<R><DescribeAutoScalingGroupsResult><AutoScalingGroups>%s</AutoScalingGroups></DescribeAutoScalingGroupsResult></R>", b.String())
+		fmt.Fprintf(w, "<%[1]s><DescribeAutoScalingGroupsResult><AutoScalingGroups>%s</AutoScalingGroups></DescribeAutoScalingGroupsResult></%[1]s>", root, b.String())
 		return
 	case action != "DescribeLaunchTemplateVersions":
 		m.fakeAWS.ServeHTTP(w, r)
@@ -141,14 +142,14 @@ func (m *manyTemplates) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			b.WriteString(version(n, 5, false) + version(n, 2, true))
 		}
 		b.WriteString(strings.ReplaceAll(version(900+from, 1, true), "nodes-", "strangers-"))
-		fmt.Fprintf(w, "<R><launchTemplateVersionSet>%s</launchTemplateVersionSet><nextToken>%s</nextToken></R>", b.String(), next)
+		fmt.Fprintf(w, "<%[1]s><launchTemplateVersionSet>%s</launchTemplateVersionSet><nextToken>%s</nextToken></%[1]s>", root, b.String(), next)
 	case r.Form.Get("LaunchTemplateId") == "lt-1" && r.Form.Has("LaunchTemplateVersion.1"):
 		a := ec2Error(http.StatusBadRequest, "InvalidLaunchTemplateId.VersionNotFound", "no such version")
 		w.WriteHeader(a.status)
 		fmt.Fprint(w, a.body)
 	default:
 		n := map[string]int{"lt-0": 0, "lt-1": 1}[r.Form.Get("LaunchTemplateId")]
-		fmt.Fprintf(w, "<R><launchTemplateVersionSet>%s</launchTemplateVersionSet></R>", version(n, 3, false))
+		fmt.Fprintf(w, "<%[1]s><launchTemplateVersionSet>%s</launchTemplateVersionSet></%[1]s>", root, version(n, 3, false))
 	}
 	// A busy machine may lose a response, which the SDK then asks for again.
 	if strings.HasPrefix(r.Header.Get("Amz-Sdk-Request"), "attempt=1;") {

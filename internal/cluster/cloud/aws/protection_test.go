@@ -29,7 +29,8 @@ func TestTerminationProtectionIsReadDespiteThrottling(t *testing.T) {
 
 		id := r.FormValue("InstanceId")
 		isProtected := id == "i-7" && r.FormValue("Attribute") == "disableApiTermination"
-		a := answer{http.StatusOK, fmt.Sprintf("<R><disableApiTermination><value>%t</value></disableApiTermination></R>", isProtected)}
+		a := answer{http.StatusOK, fmt.Sprintf(
+			"<DescribeInstanceAttributeResponse><disableApiTermination><value>%t</value></disableApiTermination></DescribeInstanceAttributeResponse>", isProtected)}
 		switch {
 		case calls.Add(1)%3 == 0:
 			a = ec2Error(http.StatusServiceUnavailable, "RequestLimitExceeded", "too many")
