@@ -50,3 +50,5 @@ linters:
   exclusions:
     rules:
       - {path: _test\.go, linters: [errcheck, bodyclose, errorlint]}
+      # Old clusters have the fields and values that Kubernetes has since deprecated.
+      - {linters: [staticcheck], text: 'SA1019: \(?k8s\.io/api/core/v1\.'}

@@ -84,9 +84,9 @@ func (w *workload) budget() policyv1.PodDisruptionBudget {
 
 	expected, desired := len(w.pods), w.Budget.MinAvailable
 	if desired > 0 {
-		b.Spec.MinAvailable = new(intstr.FromInt(desired))
+		b.Spec.MinAvailable = new(intstr.FromInt32(int32(desired)))
 	} else {
-		b.Spec.MaxUnavailable = new(intstr.FromInt(w.Budget.MaxUnavailable))
+		b.Spec.MaxUnavailable = new(intstr.FromInt32(int32(w.Budget.MaxUnavailable)))
 		expected = w.expectedScale()
 		desired = max(0, expected-w.Budget.MaxUnavailable)
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/smithy-go/encoding/cbor"
+	"github.com/fxamacker/cbor/v2"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 	"github.com/muster-dev/muster/internal/testing/awstest"
@@ -24,11 +24,11 @@ func TestNewAndOpenConnectionsToAClassicLoadBalancerAreCounted(t *testing.T) {
 			}
 		}
 		w.Header().Set("Smithy-Protocol", "rpc-v2-cbor")
-		points := cbor.List{cbor.Map{"Sum": cbor.Float64(7)}, cbor.Map{"Sum": cbor.Float64(5)}}
+		points := []map[string]float64{{"Sum": 7}, {"Sum": 5}}
 		if !strings.Contains(string(request), "RequestCount") {
-			points = cbor.List{cbor.Map{"Maximum": cbor.Float64(3)}, cbor.Map{"Maximum": cbor.Float64(2)}}
+			points = []map[string]float64{{"Maximum": 3}, {"Maximum": 2}}
 		}
-		_, _ = w.Write(cbor.Encode(cbor.Map{"Datapoints": points}))
+		_ = cbor.NewEncoder(w).Encode(map[string]any{"Datapoints": points})
 	}))
 	defer cloudWatch.Close()
 	for name, value := range awstest.Variables(cloudWatch.URL, t.TempDir()) {

@@ -60,9 +60,6 @@ func TestRegistrationIsCheckedInOrder(t *testing.T) { // A3 step 5, A9
 	}
 }
 
-//go:fix inline
-func ptr[T any](v T) *T { return new(v) }
-
 func TestNewNeighborIsSentEverythingUnlessItTakesPart(t *testing.T) { // A3 step 6
 	h := newHarness(t, Config{})
 	a := h.connect("a")

@@ -80,7 +80,7 @@ func (b Boot) create(ctx context.Context, node string, addr netip.Addr) error {
 		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{
 			Name: containerFor(port), Image: image, ImagePullPolicy: corev1.PullIfNotPresent,
 			StartupProbe: &corev1.Probe{
-				TCPSocket:     &corev1.TCPSocketAction{Host: addr.String(), Port: intstr.FromInt(port)},
+				TCPSocket:     &corev1.TCPSocketAction{Host: addr.String(), Port: intstr.FromInt32(int32(port))},
 				PeriodSeconds: 1, FailureThreshold: int32(lifetime.Seconds()),
 			},
 		})

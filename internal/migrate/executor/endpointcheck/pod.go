@@ -174,9 +174,9 @@ func probePod(name, node, image string, addr netip.Addr, ports []int) *corev1.Po
 	for _, port := range ports {
 		probe := corev1.Probe{PeriodSeconds: 2, TimeoutSeconds: 5}
 		if port == kops.ControllerPort { // /healthz needs no authentication
-			probe.HTTPGet = &corev1.HTTPGetAction{Host: addr.String(), Port: intstr.FromInt(port), Path: "/healthz", Scheme: corev1.URISchemeHTTPS}
+			probe.HTTPGet = &corev1.HTTPGetAction{Host: addr.String(), Port: intstr.FromInt32(int32(port)), Path: "/healthz", Scheme: corev1.URISchemeHTTPS}
 		} else {
-			probe.TCPSocket = &corev1.TCPSocketAction{Host: addr.String(), Port: intstr.FromInt(port)}
+			probe.TCPSocket = &corev1.TCPSocketAction{Host: addr.String(), Port: intstr.FromInt32(int32(port))}
 		}
 		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{
 			Name: containerPrefix + strconv.Itoa(port), Image: image, ImagePullPolicy: corev1.PullIfNotPresent, ReadinessProbe: &probe,

@@ -187,7 +187,7 @@ func targetPod(on host) *corev1.Pod {
 func proberPod(from, to host, address string) *corev1.Pod {
 	pod, container := probepod.New(podPrefix+"to-"+to.name, from.name, lifetime), pause(from)
 	container.ReadinessProbe = &corev1.Probe{
-		TCPSocket:     &corev1.TCPSocketAction{Host: address, Port: intstr.FromInt(closedPort)},
+		TCPSocket:     &corev1.TCPSocketAction{Host: address, Port: intstr.FromInt32(closedPort)},
 		PeriodSeconds: 2, TimeoutSeconds: 3,
 	}
 	pod.Spec.Containers = []corev1.Container{container}
