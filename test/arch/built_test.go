@@ -30,7 +30,7 @@ func built(t *testing.T, binary string) string {
 	return path
 }
 
-// ceilings are the largest that stripped programs may be, in bytes. Each is about a fifth above the program's size, so that it catches a
+// ceilings are the largest that stripped programs may be, in bytes. Each is over a tenth above the program's size, so that it catches a
 // heavy dependency, and not an ordinary update.
 var ceilings = map[string]int64{"muster-agent": 14 << 20, "muster-peer": 28 << 20, "muster": 60 << 20}
 
