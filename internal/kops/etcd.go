@@ -6,24 +6,13 @@ import (
 	"strings"
 )
 
-// newestEtcd has the newest etcd 3.5 and 3.6 of each kOps that a rollback may use (pkg/model/components/etcd.go at each tag).
-var newestEtcd = map[string][]string{
-	"1.34.0": {"3.5.23", "3.6.5"},
-	"1.34.1": {"3.5.24", "3.6.5"},
-	"1.34.2": {"3.5.25", "3.6.6"},
-	"1.34.3": {"3.5.30", "3.6.11"},
-	"1.35.0": {"3.5.25", "3.6.6"},
-	"1.35.1": {"3.5.30", "3.6.11"},
-	"1.35.2": {"3.5.31", "3.6.12"},
-	"1.36.0": {"3.5.31", "3.6.12"},
-	"1.36.1": {"3.5.31", "3.6.12"},
-	"1.36.2": {"3.5.31", "3.6.12"},
-}
+// BundledEtcd returns the newest patch of each minor version of etcd that a version of kOps has. It takes the older patches too.
+func (p Patch) BundledEtcd() []string { return strings.Fields(p.etcd) }
 
 // LacksEtcd reports whether a version of etcd is known to be newer than those of a kOps version.
 func LacksEtcd(kopsVersion, etcd string) bool {
-	newest := NewestEtcdPatch(etcd, newestEtcd[kopsVersion])
-	return newest != "" && parseSemver(newest)[2] < parseSemver(etcd)[2]
+	newest := NewestEtcdPatch(etcd, PatchOf(kopsVersion).BundledEtcd())
+	return IsKnown(kopsVersion) && newest != "" && parseSemver(newest)[2] < parseSemver(etcd)[2]
 }
 
 // NewestEtcdPatch returns the newest of some versions that has the same minor version as etcd; "" if none has.

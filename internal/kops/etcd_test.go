@@ -14,6 +14,9 @@ func TestLacksEtcd(t *testing.T) {
 		{"1.35.1", "3.6.12", true},
 		{"1.35.2", "3.6.12", false},
 		{"1.36.2", "3.6.16", true},
+		{"1.36.3", "3.6.16", false},
+		{"1.36.3", "3.5.36", true},
+		{"1.36.99", "3.6.17", false},
 	} {
 		if got := LacksEtcd(tt.kops, tt.etcd); got != tt.want {
 			t.Errorf("LacksEtcd(%s, %s) = %t", tt.kops, tt.etcd, got)

@@ -99,15 +99,6 @@ func FirstWithNone[Cloud ~string](c Cloud) Release {
 // (v1.34.0:pkg/model/components/containerd.go).
 func (v Versions) DefaultsToContainerd21() bool { return v.Kops >= Release134 && v.Kubernetes >= 32 }
 
-// BundledEtcd returns the newest patch of each minor version of etcd that a release has. It takes the older patches too
-// (v1.36.2 and v1.37.0:pkg/model/components/etcd.go:32).
-func BundledEtcd(r Release) [][3]int {
-	if r >= Release137 {
-		return [][3]int{{3, 5, 35}, {3, 6, 16}, {3, 7, 3}}
-	}
-	return [][3]int{{3, 5, 31}, {3, 6, 12}}
-}
-
 // TagsInterfaces reports whether the launch templates of a kOps version tag network interfaces
 // (v1.34.2:upup/pkg/fi/cloudup/awstasks/launchtemplate_target_api.go:125). If unknown, true: step serve checks it.
 func TagsInterfaces(version string) bool {

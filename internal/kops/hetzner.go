@@ -8,13 +8,9 @@ import (
 // Since July 2026, a server in Hetzner's API has no field datacenter (https://docs.hetzner.cloud/changelog#2026-07-01-removing-datacenters).
 // This file has what that means for the versions of kOps that read it.
 
-// hetznerLocationPatch is the patch of [MigrationRelease] from which kOps reads a server's location from the field that has it
-// (https://github.com/kubernetes/kops/pull/18638).
-const hetznerLocationPatch = 2
-
 func readsDatacenter(version string) bool {
-	release, err := ParseAnyRelease(version)
-	return err == nil && release <= MigrationRelease && MigrationRelease.patchOf(version) < hetznerLocationPatch
+	_, err := ParseAnyRelease(version)
+	return err == nil && PatchOf(version).Has(ReadsHetznerDatacenter)
 }
 
 // MarksEveryServer reports whether each update by a version of kOps labels all servers of an instance group as needing an update, also

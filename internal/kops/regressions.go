@@ -8,7 +8,7 @@ import (
 
 // regression is a defect in the first patches of [MigrationRelease] that harms some clusters.
 type regression struct {
-	fixedIn int // the patch
+	fault Fault
 	// cause returns what exposes a cluster to it; empty if nothing does.
 	cause  func(Spec) string
 	effect string
@@ -16,9 +16,9 @@ type regression struct {
 }
 
 var regressions = []regression{
-	{1, findAuthenticatorSettings, "leaves those settings out of the authenticator's add-on, so users who sign in with IAM can lose access", "https://github.com/kubernetes/kops/issues/18619"},
-	{2, findENIsWithNetworkd, "can make systemd-networkd ignore the primary network interface, which leaves Graviton4 nodes without DNS", "https://github.com/kubernetes/kops/pull/18642"},
-	{hetznerLocationPatch, findHetzner, "marks every server for a rolling update, also new ones", "https://github.com/kubernetes/kops/pull/18638"},
+	{DropsAuthenticatorSettings, findAuthenticatorSettings, "leaves those settings out of the authenticator's add-on, so users who sign in with IAM can lose access", "https://github.com/kubernetes/kops/issues/18619"},
+	{IgnoresPrimaryInterface, findENIsWithNetworkd, "can make systemd-networkd ignore the primary network interface, which leaves Graviton4 nodes without DNS", "https://github.com/kubernetes/kops/pull/18642"},
+	{ReadsHetznerDatacenter, findHetzner, "marks every server for a rolling update, also new ones", "https://github.com/kubernetes/kops/pull/18638"},
 }
 
 func findAuthenticatorSettings(s Spec) string {
@@ -53,7 +53,7 @@ func findENIsWithNetworkd(s Spec) string {
 // isIn reports whether a version has the defect. 1.37.0-alpha.1 has none of the fixes.
 func (r regression) isIn(version string) bool {
 	release, _ := ParseRelease(version)
-	return release == MigrationRelease && release.patchOf(version) < r.fixedIn
+	return release == MigrationRelease && PatchOf(version).Has(r.fault)
 }
 
 // HasKnownRegressions reports whether a version has defects that a later patch has fixed.

@@ -48,9 +48,8 @@ func WritesNoRoutes(image, version string, kubernetes int) bool {
 		return false
 	}
 
-	const fixedPatch = 2
-	isLatestPatch := version == release.String()
-	isFixed := release > Release136 || release == Release136 && (isLatestPatch || Release136.patchOf(version) >= fixedPatch)
-
-	return release >= Release134 && !isFixed
+	if version == release.String() {
+		version = release.LatestVersion()
+	}
+	return !release.TooOld() && PatchOf(version).Has(InstallsRouteBug)
 }

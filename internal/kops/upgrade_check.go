@@ -31,7 +31,9 @@ type SpecProblem struct {
 	// ID names the difference, such as file-addon.
 	ID string
 	// Since is the release that introduced the difference.
-	Since  Release
+	Since Release
+	// IsNew is false if the version that last updated the cluster has the difference too.
+	IsNew  bool
 	Impact Impact
 	// Group is the instance group that has the fields; empty for the Cluster object.
 	Group string
@@ -77,31 +79,44 @@ func (s Spec) UsesTerraform() bool {
 	return s.AppliedByTerraform || s.Cluster.At("target", "terraform").IsSet()
 }
 
-// UpdateCommands returns the commands with which a release applies the spec, and replaces no node.
+// UpdateCommands is [Spec.UpdateCommandsOf] the latest patch of a release.
 func (s Spec) UpdateCommands(t shell.Target, r Release) []shell.Line {
+	return s.UpdateCommandsOf(t, r.LatestVersion())
+}
+
+// UpdateCommandsOf returns the commands with which a version of kOps applies the spec, and replaces no node.
+func (s Spec) UpdateCommandsOf(t shell.Target, version string) []shell.Line {
 	if !s.UsesTerraform() {
 		return []shell.Line{s.WithOverrides(t).KopsUpdate().Add("--yes")}
 	}
 	commands := []shell.Line{t.KopsUpdate().Add("--target terraform --out .")}
-	if r.Has(Hybrid) && s.Cluster.At("cloudProvider").Text() == aws { // its files lack the load balancer's addresses
+	if PatchOf(version).Has(TerraformLacksAddresses) && s.Cluster.At("cloudProvider").Text() == aws {
 		commands = append(commands, shell.Command("muster patch terraform . --yes"))
 	}
 	return append(commands, shell.Command("terraform apply"))
 }
 
-// CheckSpec returns the problems of a spec if the given release updates it: the differences introduced from kOps 1.35 up to
-// that release, one problem for each difference and object.
+// CheckSpec is [CheckUpdate] for the latest patch of a release, and a cluster whose version of kOps is unknown.
+func CheckSpec(s Spec, release Release) []SpecProblem {
+	return CheckUpdate(s, "", release.LatestVersion())
+}
+
+// CheckUpdate returns the problems of a spec if a version of kOps updates it: the differences introduced from kOps 1.35 up to
+// that version, one problem for each difference and object. last is the version that last updated the cluster, or empty.
 //
 // It does not check the DNS mode, the Kubernetes version ([Runs]) or operating systems
 // ([OS.SupportedBy]).
-func CheckSpec(s Spec, release Release) []SpecProblem {
+func CheckUpdate(s Spec, last, version string) []SpecProblem {
+	release, _ := ParseAnyRelease(version)
+	updated := subject{Spec: s, version: version, release: release, last: PatchOf(last), next: PatchOf(version)}
+
 	var all []SpecProblem
 	for _, d := range differences() {
-		if release < d.since || d.last != 0 && release > d.last {
+		if !d.isIn(updated.next) {
 			continue
 		}
-		for _, m := range d.find(subject{s, release}) {
-			p := d.toUpgradeProblem(m, release)
+		for _, m := range d.find(updated) {
+			p := d.toUpgradeProblem(m, updated)
 			if at := slices.IndexFunc(all, p.Same); at >= 0 {
 				all[at].Fields, all[at].Edit = lists.Union(all[at].Fields, p.Fields), lists.Union(all[at].Edit, p.Edit)
 			} else {
@@ -114,9 +129,11 @@ func CheckSpec(s Spec, release Release) []SpecProblem {
 
 // difference is one change between kOps releases, with the function that finds the fields it affects.
 type difference struct {
-	id     string
-	since  Release
-	last   Release // the last release that has it; 0 if all later ones do
+	id    string
+	since Release
+	last  Release // the last release that has it; 0 if all later ones do
+	// only, if set, selects the patches of those releases that have it. The problem then names the patch.
+	only   func(Patch) bool
 	impact Impact
 	find   func(subject) []match
 	why    string // continues "kOps 1.36 "
@@ -126,9 +143,24 @@ type difference struct {
 	source string
 }
 
-func (d difference) toUpgradeProblem(m match, release Release) SpecProblem {
+func (d difference) isIn(p Patch) bool {
+	return p.Release().Has(Feature{d.since, d.last}) && (d.only == nil || d.only(p))
+}
+
+// withFault selects the patches that have a fault.
+func withFault(f Fault) func(Patch) bool { return func(p Patch) bool { return p.Has(f) } }
+
+// eachPatch selects all patches, for a difference whose details depend on the patch.
+func eachPatch(Patch) bool { return true }
+
+func (d difference) toUpgradeProblem(m match, s subject) SpecProblem {
+	name := s.release.String()
+	if d.only != nil {
+		name = s.version
+	}
+
 	p := SpecProblem{
-		ID: d.id, Since: d.since, Impact: d.impact, Group: m.group, Why: "kOps " + release.String() + " " + d.why, Fix: d.fix + m.detail,
+		ID: d.id, Since: d.since, IsNew: !d.isIn(s.last), Impact: d.impact, Group: m.group, Why: "kOps " + name + " " + d.why, Fix: d.fix + m.detail,
 		Edit: m.edit, Roll: d.roll, Source: d.source,
 	}
 	if m.Path != "" {

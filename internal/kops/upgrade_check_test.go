@@ -29,7 +29,7 @@ const (
 	karpenter = "karpenter: {enabled: true}"
 )
 
-// Each case names the differences that it has under 1.36 and under 1.37, apart from those of every cluster on its cloud.
+// Each case names the differences that it has under 1.36.2 and under 1.37.0, apart from those of every cluster on its cloud.
 var checkCases = []struct{ cluster, group, under136, under137 string }{
 	{"", "", "", ""},
 	{"kubernetesVersion: v1.37.0", "", "kubernetes-too-new", ""},
@@ -97,16 +97,16 @@ func TestCheckFindsEachDifferenceAndNotItsNearMisses(t *testing.T) {
 	general := []string{"packages", "inotify", "components-1.37", "azure-addons", "gce-ssh-user"}
 	found := map[string]bool{}
 	for _, c := range checkCases {
-		for release, want := range map[Release]string{Release134: "", Release136: c.under136, Release137: c.under137} {
+		for version, want := range map[string]string{"1.34.3": "", "1.36.2": c.under136, "1.37.0": c.under137} {
 			var ids []string
-			for _, p := range CheckSpec(specWith(t, c.cluster, c.group), release) {
+			for _, p := range CheckUpdate(specWith(t, c.cluster, c.group), "", version) {
 				found[p.ID] = true
 				if !slices.Contains(general, p.ID) {
 					ids = append(ids, p.ID)
 				}
 			}
 			if got := strings.Join(ids, " "); got != want {
-				t.Errorf("cluster {%s}, group {%s}, kOps %s: got %q, want %q", c.cluster, c.group, release, got, want)
+				t.Errorf("cluster {%s}, group {%s}, kOps %s: got %q, want %q", c.cluster, c.group, version, got, want)
 			}
 		}
 	}

@@ -3,7 +3,7 @@ package kops
 import "slices"
 
 // differences is what kOps changed, release by release, that can stop a cluster or surprise its operator. It was compiled from
-// the release notes, the API and its validation, the model, the add-ons and nodeup of 1.34.3, 1.35.1, 1.36.2 and 1.37.0.
+// the release notes, the API and its validation, the model, the add-ons and nodeup of 1.34.3, 1.35.1, 1.36.2, 1.36.3 and 1.37.0.
 // test/upgrade compares the rows of kind Refused with the real binaries.
 //
 // The tables of this package are functions, so that the node binaries do not build them at startup.
@@ -91,7 +91,7 @@ func differencesIntroducedIn136() []difference {
 			source: "v1.36.2:pkg/model/components/etcdmanager/options.go:78",
 		},
 		{
-			id: "etcd-version", since: Release136, impact: Refused, find: inEachItem("etcdClusters", findEtcdVersionNotBundled),
+			id: "etcd-version", since: Release136, only: eachPatch, impact: Refused, find: inEachItem("etcdClusters", findEtcdVersionNotBundled),
 			why:    "does not have this version of etcd",
 			fix:    "set a version that it has: ",
 			source: "v1.36.2:pkg/model/components/etcdmanager/options.go:78",
@@ -193,7 +193,7 @@ func differencesIntroducedIn136() []difference {
 			source: "v1.36.2:pkg/apis/kops/v1alpha2/defaults.go:57",
 		},
 		{
-			id: "mirror-path", since: Release136, last: Release136, impact: Changes, find: mirrorsWithPath,
+			id: "mirror-path", since: Release136, only: withFault(MissesMirrorPaths), impact: Changes, find: mirrorsWithPath,
 			why:    "makes containerd append /v2 to a mirror's path, so that pulls miss the mirror and go to the registry itself",
 			fix:    "if nodes cannot reach the registry, write its hosts.toml with override_path through spec.fileAssets instead",
 			source: "v1.36.2:nodeup/pkg/model/containerd.go:758",

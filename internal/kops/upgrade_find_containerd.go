@@ -82,7 +82,7 @@ func findNonPositiveNRITimeouts(s subject) (specFields []match) {
 	return specFields
 }
 
-// mirrorsWithPath finds mirrors that need override_path, which only kOps 1.37 writes.
+// mirrorsWithPath finds mirrors that need override_path.
 func mirrorsWithPath(s subject) (all []match) {
 	hasPath := func(endpoint Field) bool {
 		u, err := url.Parse(endpoint.Text())

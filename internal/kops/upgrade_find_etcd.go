@@ -2,7 +2,6 @@ package kops
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -19,16 +18,22 @@ func findEtcdOlderThan35(s subject, etcd match) (specFields []match) {
 	return m.withSet(commonEtcd35).when(parseSemver(m.Text()).before(3, 5) && !s.usesCustomEtcdImage(etcd))
 }
 
+// findEtcdVersionNotBundled leaves a later patch of etcd to the preview if Muster does not know the patch of kOps, which may have it.
 func findEtcdVersionNotBundled(s subject, etcd match) (specFields []match) {
 	m := etcd.at("version")
-	v, bundled := parseSemver(m.Text()), BundledEtcd(s.release)
-	has := func(newest [3]int) bool { return v[0] == newest[0] && v[1] == newest[1] && v[2] <= newest[2] }
-	if !v.atLeast(3, 5) || s.usesCustomEtcdImage(etcd) || slices.ContainsFunc(bundled, has) {
+	if !parseSemver(m.Text()).atLeast(3, 5) || s.usesCustomEtcdImage(etcd) {
 		return nil
 	}
+
+	bundled := s.next.BundledEtcd()
+	if NewestEtcdPatch(m.Text(), bundled) != "" && !LacksEtcd(s.version, m.Text()) {
+		return nil
+	}
+
 	var ranges []string
-	for _, b := range bundled {
-		ranges = append(ranges, fmt.Sprintf("%d.%d.0 to %[1]d.%[2]d.%d", b[0], b[1], b[2]))
+	for _, newest := range bundled {
+		v := parseSemver(newest)
+		ranges = append(ranges, fmt.Sprintf("%d.%d.0 to %s", v[0], v[1], newest))
 	}
 	m.detail = strings.Join(ranges, ", ")
 	return []match{m}

@@ -6,10 +6,13 @@ import (
 	"strings"
 )
 
-// subject is a spec, and the release that is to update it.
+// subject is a spec, and the version of kOps that is to update it.
 type subject struct {
 	Spec
+	version string
 	release Release
+	// next has the facts of that version, and last those of the version that last updated the cluster.
+	last, next Patch
 }
 
 // match is a field to which a difference applies.
