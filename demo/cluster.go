@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
@@ -33,9 +34,10 @@ const (
 
 	// Somebody has enlarged the Auto Scaling group by hand.
 	workers, workersInSpec = 3, 2
-
-	oldVersion, newVersion = "1.35.2", "1.36.2" // of kOps
 )
+
+// The versions of kOps before and after the migration.
+var oldVersion, newVersion = kops.LastGossipOnlyRelease.LatestVersion(), kops.MigrationRelease.LatestVersion()
 
 // The simulation's delays are round figures, not measurements.
 const (

@@ -6,6 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const (
@@ -47,7 +48,7 @@ func healthy() Input {
 	}
 	return Input{
 		Now:     time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC),
-		Version: "1.36.2",
+		Version: kops.MigrationRelease.LatestVersion(),
 		Spec: &cluster.Cluster{
 			Name: name, Cloud: cluster.AWS, DNSType: cluster.DNSNone,
 			API:    cluster.API{LoadBalancer: &cluster.LoadBalancer{Type: cluster.LoadBalancerInternal, Class: cluster.LoadBalancerNetwork}},
@@ -59,7 +60,7 @@ func healthy() Input {
 				{
 					Name: masters, Role: cluster.RoleControlPlane, Min: 1, Max: 1, Desired: 1,
 					Template: cloud.Template{ID: "lt-cp", Version: "3", Permissions: "masters", Boot: &cloud.BootConfig{
-						Cluster: name, Group: masters, Role: cluster.RoleControlPlane, ConfigBase: "s3://kops-state/" + name, ConfigHash: "x", KopsVersion: "1.36.2",
+						Cluster: name, Group: masters, Role: cluster.RoleControlPlane, ConfigBase: "s3://kops-state/" + name, ConfigHash: "x", KopsVersion: kops.MigrationRelease.LatestVersion(),
 					}},
 					Instances: []cloud.Instance{{ID: "i-cp", Addr: cpAddr, State: "running", Generation: cloud.GenerationNew, Version: "3"}},
 				},
@@ -104,7 +105,7 @@ func hostsOf(a netip.Addr) HostsFile {
 func byAddress() *cloud.BootConfig {
 	return &cloud.BootConfig{
 		Cluster: name, Group: workers, Role: cluster.RoleNode, CA: "PEM", Servers: []string{"https://" + lbAddr.String() + ":3988/"},
-		TLSServerName: "kops-controller.internal." + name, APIServerIPs: []string{lbAddr.String()}, ConfigHash: "pinned", KopsVersion: "1.36.2",
+		TLSServerName: "kops-controller.internal." + name, APIServerIPs: []string{lbAddr.String()}, ConfigHash: "pinned", KopsVersion: kops.MigrationRelease.LatestVersion(),
 	}
 }
 

@@ -20,7 +20,7 @@ func TestReadyForKnowsTheVersionsThatNothingStartsFrom(t *testing.T) {
 		"a kOps newer than all":              {version("1.38.0"), kops.Release136, "use a newer muster"},
 		"Kubernetes 1.30 for 1.36":           {both(gossiping, kubernetes("v1.30.9")), kops.Release136, "first to kOps 1.35.2 with Kubernetes 1.31.14"},
 		"Kubernetes 1.31 for 1.36":           {kubernetes("1.31.0"), kops.Release136, ""},
-		"Kubernetes 1.31 for 1.37":           {kubernetes("1.31.0"), kops.Release137, "first to kOps 1.36.2 with Kubernetes 1.32.13"},
+		"Kubernetes 1.31 for 1.37":           {kubernetes("1.31.0"), kops.Release137, "first to kOps " + kops.MigrationRelease.LatestVersion() + " with Kubernetes 1.32.13"},
 	} {
 		in := healthy()
 		tt.change(&in)

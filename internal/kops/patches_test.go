@@ -9,6 +9,8 @@ func TestCanMigrate(t *testing.T) {
 		want          bool
 	}{
 		{Release136, "1.36.2", "1.35.1", true},
+		{Release136, "1.36.2", "1.36.2", true},
+		{Release136, "1.36.3", "1.36.2", true},
 		{Release136, "1.36.1", "1.35.1", false},
 		{Release136, "1.36.2", "1.36.3", false},
 		{Release136, "1.37.0", "1.35.1", false},

@@ -55,22 +55,22 @@ func kopsToMigrate(r kops.Release, last string) wantedKops {
 	return wantedKops{kopsFlag, r.VersionAfter(last), "to migrate", func(version string) bool { return r.CanMigrate(version, last) }}
 }
 
+// kopsToResume is [kopsToMigrate] for a run that began when the cluster had the version original. Once the run has updated the cluster,
+// it keeps its patch, since another one has other add-ons.
+func kopsToResume(r kops.Release, original, last string) wantedKops {
+	w := kopsToMigrate(r, last)
+	if last != original && sameRelease(last, w.version) {
+		w.version = last
+	}
+	return w
+}
+
 // kopsToRollBack wants the very version that last updated the cluster, since another patch has other add-ons.
 func kopsToRollBack(last string) wantedKops {
 	return wantedKops{kopsBeforeFlag, last, "to roll back", func(version string) bool { return version == last }}
 }
 
 func (w wantedKops) String() string { return w.version + " " + w.purpose }
-
-// describeLaterPatch returns a line about a later patch that would do too; empty if none is known. Muster does not download that
-// patch, since it is not tested with it.
-func (w wantedKops) describeLaterPatch() string {
-	later := download.NewestPatch(w.version)
-	if later == w.version || !w.accepts(later) {
-		return ""
-	}
-	return fmt.Sprintf("kOps %s is newer, but Muster is not tested with it. To use it, pass --%s PATH.\n", later, w.flag)
-}
 
 // findKops chooses the wanted binaries, and returns those that are still missing. It looks at the flag, what the run
 // had on this machine, $KOPS, PATH and the cache, in that order, and then offers a download.
@@ -96,7 +96,6 @@ func (o *reconcileOptions) findKops(ctx context.Context, s console.Streams, loca
 			return missing[i:], cmp.Or[error](ctx.Err(), console.UsageError{Err: err})
 		}
 
-		fmt.Fprint(s.Err, w.describeLaterPatch())
 		if err := o.flags.choose(w.flag, path); err != nil {
 			return nil, err
 		}
@@ -163,7 +162,7 @@ func downloadKops(ctx context.Context, s console.Streams, cache download.Cache, 
 	return binary.Path, nil
 }
 
-// describeKops returns "kOps 1.36.2 to migrate, and 1.35.2 to roll back".
+// describeKops returns "kOps VERSION to migrate, and VERSION to roll back".
 func describeKops(all []wantedKops) string {
 	return "kOps " + strings.Join(lists.Map(all, wantedKops.String), ", and ")
 }

@@ -20,6 +20,9 @@ import (
 // unpinned is a version of which Muster has no checksum, so that a test can serve it.
 const unpinned = "1.35.99"
 
+// earlierPatch is not the latest patch of its release, but can migrate.
+const earlierPatch = "1.36.2"
+
 func printsVersion(version string) []byte { return []byte("#!/bin/sh\necho " + version + "\n") }
 
 func TestABinaryThatIsNamedNeedsNoCacheDirectory(t *testing.T) {
@@ -65,6 +68,18 @@ func TestFindKops(t *testing.T) {
 		"a later patch in PATH":        {files: map[string]string{"bin/kops": "1.36.99"}, last: "1.35.1", want: "bin/kops ", missing: 1},
 		"hybrid":                       {files: map[string]string{"bin/kops": latest}, last: latest, want: "bin/kops bin/kops"},
 		"a later patch has updated it": {files: map[string]string{"bin/kops": latest}, last: "1.36.99", want: " ", missing: 2},
+		"an earlier patch in PATH":     {files: map[string]string{"bin/kops": earlierPatch}, last: "1.35.1", want: "bin/kops ", missing: 1},
+		"an earlier patch by its name": {
+			files: map[string]string{"bin/kops-" + earlierPatch: earlierPatch}, last: "1.35.1", want: "bin/kops-" + earlierPatch + " ", missing: 1,
+		},
+		"an earlier patch than the cluster's": {files: map[string]string{"bin/kops": earlierPatch}, last: latest, want: " ", missing: 2},
+		"an earlier patch is cached": {
+			files: map[string]string{"muster/kops/kops-" + earlierPatch: earlierPatch}, last: "1.35.1", want: "muster/kops/kops-" + earlierPatch + " ", missing: 1,
+		},
+		"both patches are cached": {
+			files: map[string]string{"muster/kops/kops-" + earlierPatch: earlierPatch, "muster/kops/kops-" + latest: latest}, last: earlierPatch,
+			want: "muster/kops/kops-" + latest + " muster/kops/kops-" + earlierPatch,
+		},
 		"named after their versions": {
 			files: map[string]string{"bin/kops": "1.37.0", "bin/kops-1.36": latest, "bin/kops-1.35.1": "1.35.1"}, last: "1.35.1",
 			want: "bin/kops-1.36 bin/kops-1.35.1",
@@ -119,13 +134,16 @@ func TestFindKops(t *testing.T) {
 	}
 }
 
-func TestALaterPatchIsMentionedOnlyToMigrate(t *testing.T) {
-	if got := kopsToMigrate(kops.MigrationRelease, "1.35.1").describeLaterPatch(); !strings.HasPrefix(got, "kOps 1.36.3 is newer") {
-		t.Errorf("after the download of the tested patch, it says %q", got)
-	}
-	for _, w := range []wantedKops{kopsToRollBack("1.35.1"), kopsToMigrate(kops.MigrationRelease, "1.36.3")} {
-		if got := w.describeLaterPatch(); got != "" {
-			t.Errorf("after the download of kOps %s, it says %q", w, got)
+func TestARunKeepsThePatchWithWhichItHasUpdatedTheCluster(t *testing.T) {
+	latest := kops.MigrationRelease.LatestVersion()
+	for _, tt := range []struct{ original, last, want string }{
+		{"1.35.1", "1.35.1", latest},
+		{"1.35.1", earlierPatch, earlierPatch},
+		{earlierPatch, earlierPatch, latest},
+		{earlierPatch, latest, latest},
+	} {
+		if got := kopsToResume(kops.MigrationRelease, tt.original, tt.last).version; got != tt.want {
+			t.Errorf("a run from kOps %s, of a cluster that now has %s, downloads %s; want %s", tt.original, tt.last, got, tt.want)
 		}
 	}
 }

@@ -124,7 +124,7 @@ func (m *migration) findKopsToResume(ctx context.Context, h runner.History) erro
 		return err
 	}
 
-	wanted := []wantedKops{kopsToMigrate(file.Problem.Release(), seen.Version)}
+	wanted := []wantedKops{kopsToResume(file.Problem.Release(), file.KopsVersion(), seen.Version)}
 	noRollback := file.Headline().NoRollback
 
 	canRollBack := noRollback == 0 || h.Status.Reached < noRollback

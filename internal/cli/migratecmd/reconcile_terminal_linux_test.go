@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -188,7 +189,7 @@ Do not run kops update or your pipelines until the run has ended.
 Check this first. You can answer days later.
   -  your workloads are healthy
   -  the cluster validates:
-       kops-1.36.2 validate cluster --name atlas.k8s.local
+       kops-` + kops.MigrationRelease.LatestVersion() + ` validate cluster --name atlas.k8s.local
   -  the volumes are encrypted
   !  etcd has no backup; see muster explain MU712 (at {{.*}})
 
@@ -238,7 +239,8 @@ func TestAnApprovalAdvisesAValidationWithTheKopsThatMigrates(t *testing.T) {
 	r := newTerminalRun(t, plan.StepRollControlPlane)
 	r.run()
 	dir := withoutKops(t)
-	for version, want := range map[string]string{"1.36.2": " kops validate", "1.37.0": " kops-1.36.2 validate"} {
+	latest := kops.MigrationRelease.LatestVersion()
+	for version, want := range map[string]string{latest: " kops validate", "1.37.0": " kops-" + latest + " validate"} {
 		r.must(os.WriteFile(dir+"/kops", []byte("#!/bin/sh\necho "+version), 0o700))
 		var screen strings.Builder
 		if r.view().printFacts(&screen); !strings.Contains(screen.String(), want) {

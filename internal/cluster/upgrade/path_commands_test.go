@@ -10,6 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
+var latest136 = kops.Release136.LatestVersion()
+
 // withGroups adds a control-plane group and a group of workers to a cluster.
 func withGroups(t *testing.T, start Start) Start {
 	t.Helper()
@@ -65,8 +67,8 @@ func TestAChangeHasTheCommandOfTheReleaseThatMakesIt(t *testing.T) {
 		{"1.27.3", "sysctlParameters: ['# ports', 'a=1,2', b=3]", "set spec.sysctlParameters to a=1,2 and b=3\nkops-1.27.3 edit cluster\n"},
 		{"1.27.3", "nonMasqueradeCIDR: 10.0.0.0/8", "serviceClusterIPRange=10.0.0.0/12"},
 		{"1.28.7", "api: {loadBalancer: {class: Network}}", "kops-1.29.2 rolling-update cluster --yes &&\n  kops-1.29.2 update cluster --prune --yes"},
-		{"1.29.2", "containerd: {version: 1.7.2, runc: {version: 1.1.7}}", "kops-1.36.2 edit cluster --unset=spec.containerd.version --unset=spec.containerd.runc"},
-		{"1.29.2", "gossipConfig: {}", "muster migrate a.k8s.local\nkops-1.36.2 edit cluster --unset spec.gossipConfig"},
+		{"1.29.2", "containerd: {version: 1.7.2, runc: {version: 1.1.7}}", "kops-" + latest136 + " edit cluster --unset=spec.containerd.version --unset=spec.containerd.runc"},
+		{"1.29.2", "gossipConfig: {}", "muster migrate a.k8s.local\nkops-" + latest136 + " edit cluster --unset spec.gossipConfig"},
 	} {
 		wantInOrder(t, pasted(startAt(t, tt.kops, tt.kops, tt.fields)), tt.want)
 	}
@@ -194,11 +196,11 @@ func TestThePathEndsAtKops137WithTheFewestReplacements(t *testing.T) {
 		cloud            cluster.Cloud
 		want             string
 	}{
-		{"1.30.1", "1.30.1", cluster.AWS, "1.35.2/1.31.14 1.36.2/1.31.14 1.37.0/1.32.13"},
+		{"1.30.1", "1.30.1", cluster.AWS, "1.35.2/1.31.14 " + latest136 + "/1.31.14 1.37.0/1.32.13"},
 		{"1.31.0", "1.31.1", cluster.AWS, "1.35.2/1.32.13 1.37.0/1.32.13"},
 		{"1.33.0", "1.33.1", cluster.AWS, "1.35.2/1.33.1 1.37.0/1.33.1"},
-		{"1.31.0", "1.31.1", cluster.GCE, "1.35.2/1.31.1 1.36.2/1.31.1 1.37.0/1.32.13"},
-		{"1.33.0", "1.33.1", cluster.GCE, "1.35.2/1.33.1 1.36.2/1.33.1 1.37.0/1.33.1"},
+		{"1.31.0", "1.31.1", cluster.GCE, "1.35.2/1.31.1 " + latest136 + "/1.31.1 1.37.0/1.32.13"},
+		{"1.33.0", "1.33.1", cluster.GCE, "1.35.2/1.33.1 " + latest136 + "/1.33.1 1.37.0/1.33.1"},
 	} {
 		start := startAt(t, tt.kops, tt.kubernetes, "")
 		start.Cluster.Cloud = tt.cloud

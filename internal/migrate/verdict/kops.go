@@ -16,10 +16,10 @@ import (
 )
 
 // FindKops returns the first binary of this machine whose version is accepted: $KOPS, kops in PATH, the wanted version in the cache,
-// or one of [versionedNames] in PATH. It returns nil if there is none. state is the URL of the state store.
+// one of [versionedNames] in PATH, or one of [earlierPatches]. It returns nil if there is none. state is the URL of the state store.
 func FindKops(ctx context.Context, open kopsbin.Opener, state, wanted string, accepts func(version string) bool) *kopsbin.Kops {
 	cached, _ := cachedKops(wanted)
-	for _, path := range slices.Concat([]string{os.Getenv("KOPS"), "kops", cached}, versionedNames(wanted)) {
+	for _, path := range slices.Concat([]string{os.Getenv("KOPS"), "kops", cached}, versionedNames(wanted), earlierPatches(wanted)) {
 		if path == "" {
 			continue
 		}
@@ -37,6 +37,21 @@ func versionedNames(version string) []string {
 		return nil
 	}
 	return []string{shell.KopsOfVersion(version), shell.KopsOfVersion(release.String())}
+}
+
+// earlierPatches returns where the patches before a version would be, in the cache and in PATH. An earlier Muster has downloaded and
+// advised those.
+func earlierPatches(version string) (paths []string) {
+	release, err := kops.ParseAnyRelease(version)
+	if err != nil {
+		return nil
+	}
+
+	for _, earlier := range release.VersionsBefore(version) {
+		cached, _ := cachedKops(earlier)
+		paths = append(paths, cached, shell.KopsOfVersion(earlier))
+	}
+	return paths
 }
 
 func cachedKops(version string) (path string, present bool) {

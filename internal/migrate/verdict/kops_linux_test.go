@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -20,7 +21,7 @@ func TestTheAdvisedExportRunsAKopsThatCanServeTheCluster(t *testing.T) {
 	}{
 		{name: "only 1.37", last: "1.35.1", inPath: "1.37.0", want: "1.35.1", missing: true},
 		{name: "1.37 was named", last: "1.35.1", inPath: "1.37.0", named: "1.37.0", want: "1.35.1", missing: true},
-		{name: "an unknown version", inPath: "1.37.0", want: "1.36.2", missing: true},
+		{name: "an unknown version", inPath: "1.37.0", want: kops.MigrationRelease.LatestVersion(), missing: true},
 		{name: "the last one was downloaded", last: "1.35.1", inPath: "1.37.0", cached: "1.35.1", want: "1.35.1"},
 		{name: "1.36 was named", last: "1.35.1", inPath: "1.37.0", named: "1.36.2", want: "1.36.2"},
 		{name: "1.36 is in PATH", last: "1.35.1", inPath: "1.36.2", want: "1.36.2"},

@@ -5,7 +5,7 @@
 //
 // # What the fake kops does
 //
-// [Main] behaves as kOps 1.36.2 does for `version`, `update cluster` and one `edit instancegroup`,
+// [Main] behaves as kOps [Version] does for `version`, `update cluster` and one `edit instancegroup`,
 // or as 1.35.2 or 1.37.0 if MUSTER_KOPS_VERSION says so:
 //
 //   - --instance-group-roles limits launch templates and node configurations, and
@@ -32,7 +32,7 @@
 //     lose, so the fake refuses instead.
 //   - A flag that kOps does not know is an error; so is a role.
 //   - The rules by which workers reach the control plane, gossip's ports among
-//     them, are there whatever the topology is: 1.36.2 renders them for DNS type
+//     them, are there whatever the topology is: 1.36 renders them for DNS type
 //     None as well.
 //   - Without --yes it changes nothing, and prints a preview.
 //   - Everything is in place when it ends, and running it again changes nothing,
@@ -67,6 +67,9 @@ import (
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
+// Version is the patch of kOps 1.36 that the fake imitates by default. It is the one that CI builds, and compares the fake with.
+const Version = "1.36.2"
+
 // Site is where the fake applies what it renders.
 type Site interface {
 	Observe(ctx context.Context) (*cloud.Observation, error)
@@ -81,7 +84,7 @@ type Site interface {
 
 // Kops is the fake.
 type Kops struct {
-	Version string // of kOps, such as 1.36.2
+	Version string // of kOps
 	Store   store.Store
 	// Open leads to a cluster's cloud.
 	Open func(ctx context.Context, cluster string) (Site, error)
@@ -94,7 +97,7 @@ type Kops struct {
 func Main(args []string, stdout, stderr io.Writer) int {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	k := Kops{Version: cmp.Or(os.Getenv("MUSTER_KOPS_VERSION"), "1.36.2"), Open: openAWS}
+	k := Kops{Version: cmp.Or(os.Getenv("MUSTER_KOPS_VERSION"), Version), Open: openAWS}
 	var err error
 	if len(args) == 0 || args[0] != "version" {
 		k.Store, err = open.Store(ctx, os.Getenv("KOPS_STATE_STORE"), open.Config{Getenv: os.Getenv})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
@@ -51,7 +52,7 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 			"               " + s.plan.Steps[11].Why,
 			"               takes about 30 min; no API downtime",
 			"  Check first  your workloads are healthy",
-			"               the cluster validates: kops-1.36.2 validate cluster --name atlas",
+			"               the cluster validates: kops-" + kops.MigrationRelease.LatestVersion() + " validate cluster --name atlas",
 			"               advice on roll-control-plane (at 00:00 UTC)",
 			"  Rollback     A rollback now replaces 4 workers, without API downtime. After this step, it also replaces 3 control-plane nodes.",
 			"  Meanwhile    Do not run kops update or your pipelines until the run has ended.",

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/tool/tfbin"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
@@ -105,7 +106,7 @@ func (s *setup) updateWorkersToNone() {
 	s.t.Helper()
 	s.editObject("config", "type: Private", "type: None")
 	args := []string{"update", "cluster", "--name", s.name, "--create-kube-config=false", "--instance-group-roles=node", "--yes"}
-	if err := s.find("1.36.2").Run(s.t.Context(), args, func(string) {}); err != nil {
+	if err := s.find(kopstest.Version).Run(s.t.Context(), args, func(string) {}); err != nil {
 		s.t.Fatal(err)
 	}
 }

@@ -115,7 +115,7 @@ func (k *fakeKarpenter) afterKops(version string, args []string) {
 	k.must(err)
 	const managedBy = "app.kubernetes.io/managed-by"
 	switch pool := k.objects[karpenter.NodePoolsPath+"/"+burst]; {
-	case version != "1.36.2" || !slices.Contains(args, "--yes"):
+	case version != kopstest.Version || !slices.Contains(args, "--yes"):
 	case !strings.Contains(strings.Join(args, " "), "roles=control-plane"):
 		k.addNodePool(burst, jsonObject{karpenter.AddonLabel: karpenter.Addon, managedBy: "kops"})
 	case decodeAs[karpenter.NodePool](pool).Labels[managedBy] != "":

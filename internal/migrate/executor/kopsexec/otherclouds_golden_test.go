@@ -22,6 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 var updateGoldens = flag.Bool("update-goldens", false, "rewrite testdata/goldens; commit only what you understand")
@@ -64,7 +65,7 @@ func TestOtherCloudsDocumentationMatchesObservationAndPlan(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c := seeGolden(t, g, "1.36.2")
+			c := seeGolden(t, g, kopstest.Version)
 			_, row, _ := strings.Cut(string(page), "\n| "+string(on)+" | ")
 			cells := strings.SplitN(row, " | ", 5)
 			for column, whole := range map[int]bool{

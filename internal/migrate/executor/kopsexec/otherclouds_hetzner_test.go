@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 func TestOnHetznerAPlanOffersNoRollbackThatNeedsNodesWhichDoNotStart(t *testing.T) {
@@ -23,7 +24,7 @@ func TestOnHetznerAPlanOffersNoRollbackThatNeedsNodesWhichDoNotStart(t *testing.
 		{"1.35.0", "", plan.StepCanary},
 		{"1.35.0", "  cloudControllerManager: {image: 'hetznercloud/hcloud-cloud-controller-manager:v1.30.1'}\n", plan.StepRollControlPlane},
 		{"1.35.2", "", plan.StepRollControlPlane},
-		{"1.36.2", "", ""},
+		{kopstest.Version, "", ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := setupOn(t, gossipOn(t, cluster.Hetzner, "3"), tt.version)
@@ -42,7 +43,7 @@ func TestOnHetznerNoRollbackLaunchesAControlPlaneNodeOfKops135(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := setupOn(t, gossipOn(t, cluster.Hetzner, "3"), "1.35.2")
 			f := s.plan(cluster.None)
-			f.Problem.PreviousKops = "1.36.2"
+			f.Problem.PreviousKops = kopstest.Version
 			unaware, findErr := plan.Find(t.Context(), f.Problem)
 			data, writeErr := plan.NewFile(unaware, f.Observed).JSON()
 			f, err := plan.Read(t.Context(), "plan", data, s.name)

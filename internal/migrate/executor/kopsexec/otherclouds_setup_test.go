@@ -134,7 +134,7 @@ func (s *elsewhere) runPlan(f plan.File, c reconcile.Config, want string) reconc
 			}
 		case turn < 2 && strings.Contains(r.Why, "no node left to replace"): // on OpenStack, an edit of the spec makes a bastion outdated too
 			bastions, _ := lists.Find(s.see().Cloud.Groups, func(g cloud.Group) bool { return g.Role == cluster.RoleBastion })
-			if err := s.site.Kops(s.t.Context(), "1.36.2", "delete", "instance", bastions.Instances[0].ID, "--cloudonly", "--surge=false", "--yes"); err != nil {
+			if err := s.site.Kops(s.t.Context(), kopstest.Version, "delete", "instance", bastions.Instances[0].ID, "--cloudonly", "--surge=false", "--yes"); err != nil {
 				s.t.Fatal(err)
 			}
 		default:
@@ -156,13 +156,13 @@ func (s *elsewhere) edit(key string, pairs ...string) {
 // byHand has a person update the cluster with kOps 1.36, and replace so many machines of a role.
 func (s *elsewhere) byHand(role cluster.Role, n int) {
 	s.t.Helper()
-	err := s.site.Kops(s.t.Context(), "1.36.2", "update", "cluster", "--yes")
+	err := s.site.Kops(s.t.Context(), kopstest.Version, "update", "cluster", "--yes")
 	for _, g := range s.site.Inside().Groups {
 		for _, i := range g.Instances {
 			if g.Role == role && n > 0 {
 				n--
 				s.kube.RemoveNode(i.ID)
-				err = errors.Join(err, s.site.Kops(s.t.Context(), "1.36.2", "delete", "instance", i.Link, "--cloudonly", "--surge=false", "--yes"))
+				err = errors.Join(err, s.site.Kops(s.t.Context(), kopstest.Version, "delete", "instance", i.Link, "--cloudonly", "--surge=false", "--yes"))
 				time.Sleep(2 * time.Minute)
 			}
 		}
@@ -236,9 +236,9 @@ func onEveryCloud(t *testing.T, test func(t *testing.T, c cluster.Cloud)) {
 func hybridOn(t *testing.T, c cluster.Cloud) *elsewhere {
 	t.Helper()
 	if c == cluster.OpenStack {
-		return setupOn(t, cloudtest.ReadGolden(t, "1.36/openstack_floatingip", "    dns: {}\n", "    loadBalancer: {type: Public}\n"), "1.36.2")
+		return setupOn(t, cloudtest.ReadGolden(t, "1.36/openstack_floatingip", "    dns: {}\n", "    loadBalancer: {type: Public}\n"), kopstest.Version)
 	}
-	return setupOn(t, gossipOn(t, c, "1"), "1.36.2")
+	return setupOn(t, gossipOn(t, c, "1"), kopstest.Version)
 }
 
 func (s *elsewhere) checkArrived(deleted int) {

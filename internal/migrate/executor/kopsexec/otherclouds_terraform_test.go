@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/show/explain"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // With a plan via Terraform, each step is shown as done as soon as it is done and no sooner, whether or not muster
@@ -22,7 +23,7 @@ func TestOutsideAWSAPlanViaTerraformIsFollowedManually(t *testing.T) {
 			return
 		case cluster.Azure:
 			s.checkRefusedFor(via, "only since 1.36")
-			s = setupOn(t, gossipOn(t, c, "3"), "1.36.2")
+			s = setupOn(t, gossipOn(t, c, "3"), kopstest.Version)
 		}
 		f := s.planFor(via)
 		for _, step := range f.Steps {
@@ -69,9 +70,9 @@ func (s *elsewhere) follow(step plan.StepID) {
 	case plan.StepSetNone:
 		s.edit("config", "dns:\n      type: Private", "dns:\n      type: None")
 	case plan.StepUpdateWorkers:
-		err = s.site.Apply(s.t.Context(), "1.36.2", cluster.RoleNode)
+		err = s.site.Apply(s.t.Context(), kopstest.Version, cluster.RoleNode)
 	case plan.StepUpdateControlPlane:
-		err = s.site.Apply(s.t.Context(), "1.36.2", cluster.RoleControlPlane)
+		err = s.site.Apply(s.t.Context(), kopstest.Version, cluster.RoleControlPlane)
 	case plan.StepCanary, plan.StepRollWorkers: // there are two
 		s.replace(cluster.RoleNode, 1)
 	case plan.StepRollControlPlane:

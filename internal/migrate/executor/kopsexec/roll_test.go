@@ -489,7 +489,7 @@ func TestALargeGroupIsNeitherSlowToBeginNorToCleanUp(t *testing.T) {
 		s, p := setupWithoutBoots(t, &mem.Store{Name: "kops-state"}, nil, "")
 		s.resizeWorkers(p, 520) // more than a page
 		s.boot(time.Hour)       // so no new instance joins
-		if err := s.find("1.36.2").Run(t.Context(), []string{"update", "cluster", "--name", s.name, "--create-kube-config=false", "--yes"}, func(string) {}); err != nil {
+		if err := s.find(kopstest.Version).Run(t.Context(), []string{"update", "cluster", "--name", s.name, "--create-kube-config=false", "--yes"}, func(string) {}); err != nil {
 			t.Fatal(err)
 		}
 		limited, err := typed.New(&rest.Config{Host: "http://api.example.net", Transport: s.kube, ContentType: "application/json"})

@@ -23,6 +23,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
@@ -119,7 +120,7 @@ var runnerFaults = map[string]struct {
 	"Auto Scaling keeps the restored nodes": {"cannot roll back", []runner.Way{runner.Start, runner.Resume, runner.Abort}, func(c *command) func() {
 		c.observeWith(func(o *cloud.Observation) {
 			g := &o.Groups[0]
-			g.HealthCheckType, g.Instances[0].Boot = "ELB", &cloud.BootConfig{KopsVersion: "1.36.2"}
+			g.HealthCheckType, g.Instances[0].Boot = "ELB", &cloud.BootConfig{KopsVersion: kopstest.Version}
 		})
 		return nil
 	}},

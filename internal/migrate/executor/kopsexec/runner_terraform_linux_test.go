@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // An applier does to the fake cloud what Terraform and the printed commands do, when a run prints a cue.
@@ -40,7 +41,7 @@ func (a *applier) Output(line string) {
 
 func (a *applier) apply() {
 	const keepRoles = "--lifecycle-overrides=IAMRolePolicy=ExistsAndWarnIfChanges"
-	s, newKops := a.cluster, "1.36.2"
+	s, newKops := a.cluster, kopstest.Version
 	switch a.step {
 	case plan.StepExpose:
 		lb, _ := s.see().Cloud.APIBalancer()

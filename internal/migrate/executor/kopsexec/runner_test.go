@@ -67,7 +67,7 @@ func (s *setup) command(file plan.File, attacher terraformexec.TargetGroups) *co
 	c := &command{setup: s, file: file, trace: &trace{t: s.t}}
 	c.progress = c.trace
 	c.options = runner.Options{
-		Kops: file.Problem.Release().LatestVersion(), KopsBefore: madeBy(file), Kubeconfig: kubeconfig,
+		Kops: migratedBy(file), KopsBefore: madeBy(file), Kubeconfig: kubeconfig,
 		Interval: s.poll, JoinTimeout: 5 * time.Minute, DrainTimeout: time.Minute, ApplyTimeout: 10 * time.Minute,
 	}
 	c.backends = runner.Backends{

@@ -7,6 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // The scenario classic-1 follows the advice on real nodes.
@@ -16,7 +17,7 @@ func TestOnlyGossipingWorkersOfKops136LoseTheirSeeds(t *testing.T) {
 		version string
 		workers *cloud.BootConfig
 		warns   bool
-	}{{"1.36.2", gossip, true}, {"1.36.2", hybrid, false}, {"1.35.2", gossip, false}} {
+	}{{kopstest.Version, gossip, true}, {kopstest.Version, hybrid, false}, {"1.35.2", gossip, false}} {
 		seen := &cloud.Observation{Groups: []cloud.Group{{Role: cluster.RoleNode, Template: cloud.Template{Boot: c.workers}}}}
 		if got := describeLostSeeds(step.Snapshot{Cluster: &observe.Cluster{Version: c.version, Cloud: seen}}); (got != "") != c.warns {
 			t.Errorf("kOps %s, workers with %+v: %q", c.version, c.workers, got)

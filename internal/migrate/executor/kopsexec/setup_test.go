@@ -113,6 +113,14 @@ func (s *setup) planFor(a plan.Options) plan.File {
 	return plan.NewFile(found, facts)
 }
 
+// migratedBy is the version of the fake kOps that runs a plan.
+func migratedBy(f plan.File) string {
+	if release := f.Problem.Release(); release != kops.MigrationRelease {
+		return release.LatestVersion()
+	}
+	return kopstest.Version
+}
+
 // madeBy is the kOps version whose configuration a rollback restores.
 func madeBy(f plan.File) string {
 	if f.Problem.To == cluster.Gossip {
@@ -125,7 +133,7 @@ func madeBy(f plan.File) string {
 func (s *setup) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.Executor {
 	s.t.Helper()
 	c := kopsexec.Config{
-		Run: runstate.RunID(f), Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find(f.Problem.Release().LatestVersion()), OldKops: s.find(madeBy(f)),
+		Run: runstate.RunID(f), Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find(migratedBy(f)), OldKops: s.find(madeBy(f)),
 		Machines: s.operator, Infrastructure: s.operator, JoinWithin: max(time.Minute, 4*s.poll), Poll: cmp.Or(s.poll, 250*time.Millisecond),
 		Etcd: fakeEtcd(nil), DrainWithin: time.Minute, FloatingIPs: s.list,
 	}

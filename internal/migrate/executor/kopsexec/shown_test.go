@@ -63,11 +63,11 @@ func (s *setup) watchKops() *watchedKops {
 // showPreviews stores kOps's preview as what the operator was shown of a plan, which needs kOps to change some types of resources.
 func (s *setup) showPreviews(f plan.File, needed ...string) {
 	s.t.Helper()
-	p, err := preview.Run(s.t.Context(), s.find("1.36.2"), preview.Request{Store: s.store, Cluster: s.name})
+	p, err := preview.Run(s.t.Context(), s.find(kopstest.Version), preview.Request{Store: s.store, Cluster: s.name})
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	record := &shown.Record{Kops: []string{"1.36.2", madeBy(f)}, Needed: needed}
+	record := &shown.Record{Kops: []string{kopstest.Version, madeBy(f)}, Needed: needed}
 	record.Add(drift.Cluster{}.Changes(p), nil)
 	e := s.executor(f, nil)
 	e.HoldUpdatesTo(record)

@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // runToEndOf carries out a new plan to None up to the end of one step, and gives kOps's channels time to apply what changed.
@@ -84,7 +85,7 @@ func TestHybridLeavesNoPolicyAndNoneThenReplacesTheControlPlaneOnce(t *testing.T
 			if r.Ended != runstate.EndedDone || len(replacedBy(progress)) != pass.replaced {
 				t.Fatalf("to %s: %+v, replaced %v\n%s", pass.to, r, replacedBy(progress), progress)
 			}
-			if version := s.group("control-plane-a").Template.Boot.KopsVersion; version != "1.36.2" {
+			if version := s.group("control-plane-a").Template.Boot.KopsVersion; version != kopstest.Version {
 				t.Errorf("to %s: the control plane's launch template is of kOps %s", pass.to, version)
 			}
 			if slices.ContainsFunc(s.see().Cloud.Roles, func(r cloud.Role) bool { return len(r.Policies) > 1 }) {

@@ -32,6 +32,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/tool/tfbin"
 	"github.com/muster-dev/muster/internal/testing/awstest"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // fakeTofu records its calls in the root module, where it also finds what to print. It changes no cloud.
@@ -141,7 +142,7 @@ func (s *terraformSetup) generate(version string) {
 	const nodeConfig = "Assets:\n  amd64: []\n"
 	sum := sha256.Sum256([]byte(nodeConfig))
 	for _, u := range []awstest.UserData{members, workers} {
-		u.Cluster, u.Release, u.Hash, u.ByName = s.name, version, base64.StdEncoding.EncodeToString(sum[:]), u.Role == "Node" && version == "1.36.2"
+		u.Cluster, u.Release, u.Hash, u.ByName = s.name, version, base64.StdEncoding.EncodeToString(sum[:]), u.Role == "Node" && version == kopstest.Version
 		name, file := u.Group+"-lyra-k8s-local", "data/aws_launch_template_"+u.Group+"_user_data"
 		s.write(file, u.String())
 		resource("aws_launch_template."+name, `user_data = filebase64("${path.module}/`+file+`")`)
@@ -287,7 +288,7 @@ func TestADryRunNamesTheCommandsOfATerraformStep(t *testing.T) {
 			t.Fatalf("the dry run has %+v, and ran kops %q", expose, s.generated)
 		}
 		s.runUntil(plan.StepProve, s.newProcess())
-		if want := "  kops" + strings.TrimPrefix(s.generated[0], "1.36.2") + " &&"; expose.Commands[0] != want || s.calls() != "plan show apply" {
+		if want := "  kops" + strings.TrimPrefix(s.generated[0], kopstest.Version) + " &&"; expose.Commands[0] != want || s.calls() != "plan show apply" {
 			t.Errorf("the dry run has %q; the run used %q", expose.Commands[0], want)
 		}
 		for n, verb := range []string{"plan", "apply"} {
@@ -355,7 +356,7 @@ func TestTheLastStepHasTerraformApplyTheSpecWithoutThePin(t *testing.T) {
 	for _, tt := range []struct {
 		reverts          bool
 		generator, calls string // Terraform is called if it has applied the pin
-	}{{false, "1.36.2", "plan show apply"}, {true, "1.35.2", "plan show apply"}, {true, "1.35.2", ""}} {
+	}{{false, kopstest.Version, "plan show apply"}, {true, "1.35.2", "plan show apply"}, {true, "1.35.2", ""}} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newTerraformSetup(t)
 			s.editObject("config", "spec:\n", "spec:\n  etcdClusters:\n  - name: main\n")

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // givenUp carries a plan out as far as one of its steps and aborts it.
@@ -96,12 +97,12 @@ func TestARollbackNeedsAKopsThatRendersTheOriginal(t *testing.T) {
 		want  string
 	}{
 		"back with the one that was there":           {cluster.None, network, "1.35.2", "1.35.1", ""},
-		"back with a later one":                      {cluster.None, network, "1.35.2", "1.36.2", "restoring the original configuration needs kOps 1.35; pass that binary instead"},
-		"back to hybrid":                             {cluster.None, network, "1.36.1", "1.36.2", ""},
-		"to gossip with one that makes gossip":       {cluster.Gossip, network, "1.36.2", "1.35.2", ""},
-		"to gossip with one that would make hybrid":  {cluster.Gossip, network, "1.36.2", "1.36.2", "restoring the original configuration needs kOps 1.34 or 1.35; pass that binary instead"},
-		"to gossip without a load balancer":          {cluster.Gossip, none, "1.36.2", "1.36.2", ""},
-		"to gossip with one that knows none of that": {cluster.Gossip, none, "1.36.2", "1.37.0", "restoring the original configuration needs kOps 1.34 or 1.35 or 1.36; pass that binary instead"},
+		"back with a later one":                      {cluster.None, network, "1.35.2", kopstest.Version, "restoring the original configuration needs kOps 1.35; pass that binary instead"},
+		"back to hybrid":                             {cluster.None, network, "1.36.1", kopstest.Version, ""},
+		"to gossip with one that makes gossip":       {cluster.Gossip, network, kopstest.Version, "1.35.2", ""},
+		"to gossip with one that would make hybrid":  {cluster.Gossip, network, kopstest.Version, kopstest.Version, "restoring the original configuration needs kOps 1.34 or 1.35; pass that binary instead"},
+		"to gossip without a load balancer":          {cluster.Gossip, none, kopstest.Version, kopstest.Version, ""},
+		"to gossip with one that knows none of that": {cluster.Gossip, none, kopstest.Version, "1.37.0", "restoring the original configuration needs kOps 1.34 or 1.35 or 1.36; pass that binary instead"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			k, err := kopsbin.Opener(kopsbin.Open).FindForRollback(t.Context(), version(tt.given), "s3://x", tt.to, tt.spec, tt.saw)

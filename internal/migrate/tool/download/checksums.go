@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"os"
 	"regexp"
-	"strconv"
 	"strings"
 )
 
@@ -32,20 +31,6 @@ func pinnedChecksum(version, system string) (sum string, ok bool) {
 		}
 	}
 	return "", false
-}
-
-// NewestPatch returns the newest version with a compiled-in checksum that is of the same release as a version such as 1.36.2. It is
-// that version itself if no later one has a checksum.
-func NewestPatch(version string) string {
-	release := version[:strings.LastIndex(version, ".")+1]
-	patch, err := strconv.Atoi(version[len(release):])
-	if err != nil {
-		return version
-	}
-	for strings.Contains(checksums, "\n"+release+strconv.Itoa(patch+1)+" ") {
-		patch++
-	}
-	return release + strconv.Itoa(patch)
 }
 
 // fetchChecksum returns the checksum in the .sha256 file at a URL.

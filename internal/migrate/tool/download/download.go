@@ -21,6 +21,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // DefaultMirror is where kOps publishes its releases (v1.36.2:docs/getting_started/install.md).
@@ -47,7 +48,7 @@ var (
 type Cache struct {
 	// Dir is created by the first download. Required.
 	Dir string
-	// Mirror is the URL below which are v1.36.2/kops-linux-amd64 and the like. Default: [DefaultMirror].
+	// Mirror is the URL below which are vVERSION/kops-linux-amd64 and the like. Default: [DefaultMirror].
 	Mirror string
 }
 
@@ -67,7 +68,7 @@ func DefaultDir() (string, error) {
 	return filepath.Join(dir, "muster", "kops"), nil
 }
 
-// Path returns where the binary of a version such as 1.36.2 is or would be. The path is empty for anything that is not
+// Path returns where the binary of a version is or would be. The path is empty for anything that is not
 // of the form of a released version.
 func (c Cache) Path(version string) (path string, present bool) {
 	dir, err := filepath.Abs(c.Dir)
@@ -89,7 +90,8 @@ func (c Cache) Get(ctx context.Context, version string, progress func(done, tota
 	path, present := c.Path(version)
 	switch {
 	case !releasedVersion.MatchString(version):
-		return Binary{}, fmt.Errorf("cannot download kOps %q: it is not a released version such as 1.36.2; %s", humanize.Short(version), ownBinary)
+		return Binary{}, fmt.Errorf("cannot download kOps %q: it is not a released version such as %s; %s",
+			humanize.Short(version), kops.MigrationRelease.LatestVersion(), ownBinary)
 	case path == "":
 		return Binary{}, fmt.Errorf("cannot download kOps %s: there is no cache directory; %s", version, ownBinary)
 	case !slices.Contains(systems, thisSystem):
