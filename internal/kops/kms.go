@@ -1,7 +1,6 @@
 package kops
 
 import (
-	"encoding/base64"
 	"regexp"
 	"slices"
 	"strings"
@@ -68,8 +67,8 @@ func (s Spec) controlPlaneCustomizations() (all []Field) {
 
 // textOf returns all values below a customization, one to a line, or the decoded content of a file in base64.
 func textOf(f Field) string {
-	if content, err := base64.StdEncoding.DecodeString(f.At("content").Text()); err == nil && f.At("isBase64").IsTrue() {
-		return string(content)
+	if f.At("isBase64").IsTrue() {
+		return contentOf(f)
 	}
 	var lines []string
 	var collect func(*yaml.Node)

@@ -13,6 +13,8 @@ type Spec struct {
 	Cluster Field
 	// Groups are the instance groups, in the order of the manifest.
 	Groups []InstanceGroup
+	// Scheduler is the KubeSchedulerConfiguration among the additional objects; absent if there is none.
+	Scheduler Field
 	// AppliedByTerraform is true if something other than the manifest shows that Terraform applies it.
 	AppliedByTerraform bool
 }
@@ -30,6 +32,8 @@ func NewSpec(objects []*yaml.Node) Spec {
 		switch object := (Field{node: n}); object.At("kind").Text() {
 		case "Cluster":
 			s.Cluster = object.At("spec")
+		case "KubeSchedulerConfiguration":
+			s.Scheduler = object
 		case "InstanceGroup":
 			s.Groups = append(s.Groups, InstanceGroup{Name: object.At("metadata", "name").Text(), Labels: object.At("metadata", "labels"), Spec: object.At("spec")})
 		}

@@ -75,8 +75,8 @@ const (
 
 // History returns what clusters have to prepare for on their way to the releases that [CheckSpec] knows.
 func History() []Change {
-	return slices.Concat(classicBalancerChanges(), requiredChanges(), pins(), stricterValidation(), removedFeatureGates(), removedFlags(),
-		ignoredFields(), changedBehavior())
+	return slices.Concat(classicBalancerChanges(), takenPaths(), requiredChanges(), pins(), stricterValidation(), removedFeatureGates(), removedFlags(),
+		removedKubeletFlags(), movedFiles(), changedContents(), containerdChanges(), ignoredFields(), changedBehavior())
 }
 
 // IsDue reports whether the change matters for an upgrade between the given versions.
@@ -86,7 +86,7 @@ func (c Change) IsDue(from, to Versions) bool {
 
 // Advice returns what to do about the change in a cluster; ok is false if the cluster is not affected.
 func (c Change) Advice(cluster Cluster) (_ Advice, ok bool) {
-	found := c.when(cluster)
+	found := lists.Union(nil, c.when(cluster)) // each once, though several instance groups share it
 	if len(found) == 0 {
 		return Advice{}, false
 	}
@@ -98,8 +98,10 @@ func (c Change) Advice(cluster Cluster) (_ Advice, ok bool) {
 	if c.fix != nil {
 		advice.Edits = c.fix(cluster, found)
 	}
-	if c.inEditor {
-		advice.InEditor = slices.Compact(lists.Map(found, func(p place) string { return p.group }))
+	for _, p := range found {
+		if c.inEditor && !p.isOutsideSpec {
+			advice.InEditor = lists.Union(advice.InEditor, []string{p.group})
+		}
 	}
 
 	return advice, true
@@ -168,8 +170,8 @@ func requiredChanges() []Change {
 			text: "Remove FIELD: the kubelet of Kubernetes 1.24 has no such flag."},
 
 		// The control plane
-		{kops: 22, once: true, inEditor: true, when: filesInSrvKubernetes, source: notesOf + "1.22-NOTES.md:64",
-			text: "Move the file of FIELD to /srv/kubernetes/kube-apiserver/ in this stage, with a path in spec.fileAssets: kube-apiserver no longer mounts /srv/kubernetes."},
+		{kubernetes: 24, inEditor: true, when: whenFieldSet("kubeAPIServer.experimentalEncryptionProviderConfig"), source: "https://github.com/kubernetes/kubernetes/pull/108423",
+			text: "Rename FIELD to encryptionProviderConfig: Kubernetes 1.24 removes the flag, and without the file the API server cannot read what it has encrypted."},
 		{kubernetes: 24, fix: removeFound, when: whenFieldSet("kubeAPIServer.insecurePort"), source: "v1.24.5" + validationGo + "633", text: "Remove FIELD: Kubernetes 1.24 has no insecure port."},
 		{kubernetes: 25, fix: removeFound, when: admissionPlugins("PodSecurityPolicy"), source: "v1.25.4" + validationGo + "605",
 			text: "Move to Pod Security Admission, and then remove FIELD: Kubernetes 1.25 removes the plugin, and no longer enforces your policies."},

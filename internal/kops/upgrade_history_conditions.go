@@ -15,13 +15,21 @@ type Cluster struct {
 	Cloud      string
 	Kubernetes int  // the minor version at the start
 	Spec       Spec // with the edits so far
+	Parsers    Parsers
 }
 
-// place is a field of an instance group, or of the cluster if group is empty.
+// place is a field or a file asset of an instance group, or of the cluster if group is empty.
 type place struct {
 	group, path string
-	// entry is a key of the map, or an item of the list, that the field is; empty for the whole field.
+	// entry is a key of the map, an item of the list, or something in the file; empty for the whole field.
 	entry string
+	// isOutsideSpec is true for a secret or another object, which kops edit does not open.
+	isOutsideSpec bool
+}
+
+func (p place) withEntry(entry string) place {
+	p.entry = entry
+	return p
 }
 
 func (p place) String() string {
@@ -208,16 +216,6 @@ func derivedServiceRange(c Cluster) []place {
 	cidr := c.field("nonMasqueradeCIDR").Text()
 	custom := cidr != "" && cidr != "100.64.0.0/10" && !strings.Contains(cidr, ":")
 	return fieldIf(custom && !c.field("serviceClusterIPRange").IsSet(), "nonMasqueradeCIDR")
-}
-
-// filesInSrvKubernetes finds the API server's flags that name a file which its pod no longer sees.
-func filesInSrvKubernetes(c Cluster) (found []place) {
-	for _, f := range c.field("kubeAPIServer").Entries() {
-		if dir := path.Dir(f.Text()); dir == "/srv/kubernetes" || dir == "/srv/kubernetes/assets" {
-			found = append(found, place{path: f.Path})
-		}
-	}
-	return found
 }
 
 func nodeLocalDNSForwardingUnset(c Cluster) []place {

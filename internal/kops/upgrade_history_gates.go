@@ -25,25 +25,37 @@ func removedFeatureGates() (changes []Change) {
 			locked[name] = locked[name] || verb == "locks"
 		}
 		minor, _ := strconv.Atoi(strings.TrimPrefix(version, "1."))
-		changes = append(changes, Change{
-			kubernetes: minor, once: true, fix: removeFound,
-			when: featureGatesWhere(func(name string, on bool) bool {
-				return slices.Contains(names, name) && (locked[name] && !on) == (verb == "locks")
-			}),
+		isRefused := func(name string, on bool) bool {
+			return slices.Contains(names, name) && (locked[name] && !on) == (verb == "locks")
+		}
+
+		inFields := Change{
+			kubernetes: minor, once: true, fix: removeFound, when: featureGatesWhere(isRefused),
 			text:   fmt.Sprintf("Remove FIELD: Kubernetes %s %s the feature gate, and its component would not start.", version, verb),
 			source: "https://kubernetes.io/docs/reference/command-line-tools-reference/feature-gates-removed/",
-		})
+		}
+		inScripts := inFields
+		inScripts.fix, inScripts.inEditor, inScripts.when = nil, true, scriptedGatesWhere(isRefused)
+		changes = append(changes, inFields, inScripts)
 	}
 	return changes
 }
+
+// isOn reports whether a feature gate is true in any spelling that the components accept.
+func isOn(gate Field) bool {
+	on, _ := strconv.ParseBool(gate.Text())
+	return on
+}
+
+func isNotOn(gate Field) bool { return !isOn(gate) }
 
 // featureGatesWhere finds the feature gates of every component that pass test.
 func featureGatesWhere(test func(name string, on bool) bool) condition {
 	return func(c Cluster) (found []place) {
 		add := func(component Field, group string) {
 			for name, f := range component.At("featureGates").Entries() {
-				if on, _ := strconv.ParseBool(f.Text()); test(name, on) {
-					found = append(found, place{group, component.At("featureGates").Path, name})
+				if test(name, isOn(f)) {
+					found = append(found, place{group: group, path: component.At("featureGates").Path, entry: name})
 				}
 			}
 		}
@@ -75,7 +87,7 @@ func removedFlags() (changes []Change) {
 		{21, "flag", kubeletHas("enableCadvisorJsonEndpoints")},
 		{22, "flag", whenFieldSet("kubeControllerManager.horizontalPodAutoscalerUseRestClients")},
 		{23, "flag", kubeletHas("seccompProfileRoot")},
-		{24, "flag", anyOf(kubeletHas("imagePullProgressDeadline"), fieldsWhere(Field.IsSet, "kubeAPIServer.experimentalEncryptionProviderConfig", "kubeAPIServer.targetRamMb"))},
+		{24, "flag", anyOf(kubeletHas("imagePullProgressDeadline"), whenFieldSet("kubeAPIServer.targetRamMb"))},
 		{24, "flag", fieldsWhere(Field.IsSet, "kubeAPIServer.address", "kubeAPIServer.insecureBindAddress")},
 		{27, "API version", runtimeConfigOf("resource.k8s.io/v1alpha1")},
 		{27, "flag", whenFieldSet("kubeControllerManager.podEvictionTimeout")},
@@ -88,7 +100,7 @@ func removedFlags() (changes []Change) {
 		changes = append(changes, Change{
 			kubernetes: flag.kubernetes, once: true, when: flag.when, fix: removeFound,
 			text:   fmt.Sprintf("Remove FIELD: Kubernetes 1.%d removes the %s, and its component would not start.", flag.kubernetes, flag.what),
-			source: fmt.Sprintf("https://github.com/kubernetes/kubernetes/blob/master/CHANGELOG/CHANGELOG-1.%d.md", flag.kubernetes),
+			source: changelog(flag.kubernetes),
 		})
 	}
 	return changes

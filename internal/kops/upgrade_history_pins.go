@@ -34,7 +34,7 @@ func pins() []Change {
 				"each release writes its manifests for its own versions."},
 		{when: fieldsWhere(Field.IsSet, "assets.containerRegistry", "assets.fileRepository"), source: "v1.36.2:docs/operations/asset-repository.md",
 			text: "In this and every later stage, copy the new images and files to FIELD with kops get assets --copy, after the edit of the Kubernetes version and before the update."},
-		{kubernetes: 25, once: true, when: knowsOnlyTheOldRegistry, source: "https://kubernetes.io/blog/2023/02/06/k8s-gcr-io-freeze-announcement/",
+		{kubernetes: 25, once: true, when: anyOf(fieldsWhere(hasOnlyTheOldRegistry, "containerd.registryMirrors"), whenFieldSet("egressProxy")), source: registryFreeze,
 			text: "Make sure that nodes can pull from registry.k8s.io with FIELD: Kubernetes's images move there from k8s.gcr.io."},
 
 		{kubernetes: 24, when: containerdVersionsWhere(func(c Field) bool { return parseSemver(c.At("version").Text()).before(1, 6) }),
@@ -56,11 +56,10 @@ func isPublicImage(image Field) bool {
 	return image.Text() != "" && (onDockerHub || isEKS || isKubernetes || isPublic)
 }
 
-func knowsOnlyTheOldRegistry(c Cluster) []place {
-	mirrors := c.field("containerd.registryMirrors")
-	onlyOld := mirrors.At("k8s.gcr.io").IsSet() && !mirrors.At("registry.k8s.io").IsSet() && !mirrors.At("*").IsSet()
+const registryFreeze = "https://kubernetes.io/blog/2023/02/06/k8s-gcr-io-freeze-announcement/"
 
-	return append(fieldIf(onlyOld, "containerd.registryMirrors"), whenFieldSet("egressProxy")(c)...)
+func hasOnlyTheOldRegistry(mirrors Field) bool {
+	return mirrors.At("k8s.gcr.io").IsSet() && !mirrors.At("registry.k8s.io").IsSet() && !mirrors.At("*").IsSet()
 }
 
 // containerdVersionsWhere finds containerd.version of the cluster and of its instance groups, if their containerd passes test.

@@ -182,7 +182,7 @@ func startingVersions(release kops.Release, minor int) (_ kops.Versions, assumed
 //
 // Up to 1.29 a stage has the kOps that was released for its Kubernetes, so that none is skipped. From there kOps has to gain
 // five releases or more in two stages, and takes them in equal steps.
-func (s Start) nextVersions(from, goal kops.Versions) kops.Versions {
+func (t *traveler) nextVersions(from, goal kops.Versions) kops.Versions {
 	minor := from.Kubernetes
 	if minor < goal.Kubernetes {
 		minor++
@@ -193,11 +193,14 @@ func (s Start) nextVersions(from, goal kops.Versions) kops.Versions {
 		release = max(release, kops.LastGossipOnlyRelease)
 	case minor == 30:
 		release += 2 // halfway
-	case release.Has(kops.RefusesFlannel) && s.Spec.Cluster.At("networking", "flannel").IsSet():
+	case release.Has(kops.RefusesFlannel) && t.Spec.Cluster.At("networking", "flannel").IsSet():
 		release = kops.RefusesFlannel.Last() + 1
 	}
-	if release = max(release, from.Kops); s.losesWorkersWith(release) && kops.Runs(kops.LastGossipOnlyRelease, minor) {
+	if release = max(release, from.Kops); t.losesWorkersWith(release) && kops.Runs(kops.LastGossipOnlyRelease, minor) {
 		release = kops.LastGossipOnlyRelease
+	}
+	if !t.cluster().StartsAPIServer(release) {
+		release++
 	}
 	return kops.Versions{Kops: release, Kubernetes: minor}
 }

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/pelletier/go-toml/v2"
+	"sigs.k8s.io/yaml"
+
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/shell"
@@ -58,7 +61,14 @@ func newTraveler(start Start, at kops.Versions) *traveler {
 
 func (t *traveler) cluster() kops.Cluster {
 	minor, _ := t.Cluster.KubernetesMinor()
-	return kops.Cluster{Name: t.Cluster.Name, Cloud: string(t.Cluster.Cloud), Kubernetes: minor, Spec: t.Spec}
+	return kops.Cluster{Name: t.Cluster.Name, Cloud: string(t.Cluster.Cloud), Kubernetes: minor, Spec: t.Spec, Parsers: parsers}
+}
+
+// parsers are the libraries with which Kubernetes and containerd read their files.
+var parsers = kops.Parsers{
+	YAML:       func(data []byte, into any) error { return yaml.Unmarshal(data, into) },
+	StrictYAML: func(data []byte, into any) error { return yaml.UnmarshalStrict(data, into) },
+	TOML:       toml.Unmarshal,
 }
 
 // editor returns the release that edits the spec before a stage. It is the cluster's own, since kops edit validates the whole spec.

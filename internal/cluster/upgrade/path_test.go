@@ -173,7 +173,6 @@ func TestAChangeIsListedOnceAndOnlyWhereItApplies(t *testing.T) {
 		{"clusterAutoscaler: {image: 'k8s.gcr.io/autoscaling/cluster-autoscaler:v1.18.3'}", "clusterAutoscaler: {image: 'registry.example.com/autoscaler:1'}", "so that kOps chooses the version", "1.19.3"},
 		{"kubeProxy: {image: 'registry.example.com/kube-proxy:1'}", "kubeProxy: {}", "your copy", "1.19.3"},
 		{"containerd: {registryMirrors: {k8s.gcr.io: [a]}}", "containerd: {registryMirrors: {k8s.gcr.io: [a], registry.k8s.io: [a]}}", "pull from registry.k8s.io", "1.25.4"},
-		{"kubeAPIServer: {auditPolicyFile: /srv/kubernetes/audit.yaml}", "kubeAPIServer: {auditPolicyFile: /srv/kubernetes/kube-apiserver/a.yaml}", "auditPolicyFile", "1.22.6"},
 		{"kubeAPIServer: {authorizationMode: RBAC}, authorization: {rbac: {}}", "kubeAPIServer: {authorizationMode: 'Node,RBAC'}, authorization: {rbac: {}}", "Add Node", "1.19.3"},
 		{"masterKubelet: {networkPluginMTU: 9001}", "kubelet: {}", "spec.masterKubelet.networkPluginMTU", "1.24.5"},
 		{"api: {loadBalancer: {sslCertificate: arn}}", "api: {loadBalancer: {sslCertificate: arn, class: Network}}", "needs an NLB", "1.19.3"},

@@ -1,4 +1,5 @@
 // Package pathtest reads the upgrade path that muster audit cluster prints, as an operator does who pastes it into a shell.
+// It also reads the cases for the files that a spec carries.
 package pathtest
 
 import (
