@@ -182,6 +182,8 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU711": {withFreeAddresses(1, 1, 0), withFreeAddresses(1, 1, 1)},
 		"MU712": {withRun(RunInspection{Backups: []Backup{{Etcd: "main"}}}), withRun(RunInspection{Backups: []Backup{{Etcd: "main", Found: true}}})},
 		"MU775": {withKubenet("1.34.2"), withKubenet("1.33.5")},
+		"MU776": {both(withAdminPolicy(t), gossiping), both(gossiping, withFields(t, calico))},
+		"MU777": {both(gossiping, withFeatureFlags("APIServerNodes")), both(gossiping, withFeatureFlags("-APIServerNodes"))},
 		"MU713": {both(gossiping, func(in *Input) { nodes(in).Suspended = []string{"Launch"} }), gossiping},
 		"MU714": {withRun(RunInspection{Health: &Health{Failures: []string{"node a is not Ready"}}}), withRun(RunInspection{Health: &Health{}})},
 		"MU750": {previewed(Previews{Drift: []Drift{{Resource: "SQS/nth", Text: "an update would delete it"}}}), previewed(Previews{Drift: []Drift{{Resource: "SQS/nth", Text: "-", Harmless: true}}})},

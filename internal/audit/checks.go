@@ -69,7 +69,7 @@ func checkMigrationBlockers(in Input, r *Report) {
 			finding.Next = fmt.Sprintf("remove sslCertificate and sslPolicy with %s; every client then needs a new kubeconfig: %s",
 				in.describeLastKopsVersion(), shell.Chain(in.unset(f.Unset...), in.update(), in.Shell().ExportKubeconfig()))
 		case cluster.CodeAPIServerRole:
-			r.addFinding("MU604", f.Path, "%s", f.Why)
+			r.addFinding("MU604", f.Path, "%s", f.Why).Next += in.describeUpdateWithoutFlag()
 		case cluster.CodeGossipFields: // reported below as MU605, whatever the release
 		default:
 			finding := r.addFinding("MU607", f.Path, "%s", f.Why)

@@ -74,14 +74,11 @@ func (m Manifest) Mirrors() (set []kops.Field) {
 	return set
 }
 
-// MigrationKopsVersion returns the version of kOps that migrates the cluster, unless the operator chooses another patch.
-func (in Input) MigrationKopsVersion() string { return in.migrationRelease().VersionAfter(in.Version) }
-
 // checkMirrors warns that a mirror needs the assets of another kOps. kOps does not fail for an image that is missing
 // (v1.36.2:pkg/assets/builder.go:290), and its first update points the running add-ons at the new ones.
 func checkMirrors(in Input, r *Report) {
 	previews := in.Inspection.Previews
-	version := cmp.Or(previews.KopsVersion, in.MigrationKopsVersion())
+	version := in.MigrationKopsVersion()
 	if !in.NeedsMigration() || version == in.Version {
 		return
 	}

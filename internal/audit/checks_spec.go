@@ -34,7 +34,7 @@ func (in Input) specProblems(release kops.Release) []kops.SpecProblem {
 	if !in.Manifest.Spec.Cluster.IsSet() {
 		return nil
 	}
-	return kops.CheckSpec(in.Manifest.Spec, release)
+	return kops.CheckUpdate(in.Manifest.Spec, in.Version, in.kopsVersionOf(release))
 }
 
 // reportProblems adds a finding for each spec problem that kOps refuses or that breaks the cluster, blocking a stage.
@@ -62,7 +62,7 @@ func (in Input) fixOf(p kops.SpecProblem) (advice string) {
 // describeUpgrade adds what an upgrade to a release changes without blocking, and what the spec does not tell.
 func (in Input) describeUpgrade(r *Report, problems []kops.SpecProblem, release kops.Release) {
 	current, _ := in.release()
-	if current >= release || !in.Manifest.Spec.Cluster.IsSet() {
+	if current > release || !in.Manifest.Spec.Cluster.IsSet() {
 		return
 	}
 	for _, p := range problems {
@@ -71,21 +71,22 @@ func (in Input) describeUpgrade(r *Report, problems []kops.SpecProblem, release 
 			text += "; " + p.Fix
 		}
 		switch {
-		case p.Impact == kops.Changes && p.Since > current:
+		case p.Impact == kops.Changes && p.IsNew:
 			r.addExpectation("kOps upgrade", "%s", text)
-		case p.Impact == kops.MayBreak:
+		case p.Impact == kops.MayBreak && (p.IsNew || current < release):
 			r.addNotChecked("%s", text)
 		}
 	}
-	r.addNotChecked("whether your own add-ons, hooks and workloads work with what kOps %s upgrades", release)
+	if current < release {
+		r.addNotChecked("whether your own add-ons, hooks and workloads work with what kOps %s upgrades", release)
+	}
 }
 
 // UpgradeRisks returns what the migration's kOps may break or change without blocking, where a field of the spec is affected and the
 // operator can do something about it.
 func (in Input) UpgradeRisks() (risks []string) {
-	current, _ := in.release()
 	for _, p := range in.specProblems(in.migrationRelease()) {
-		if p.Since > current && !p.Impact.Blocks() && len(p.Fields) > 0 && p.Fix != "" {
+		if p.IsNew && !p.Impact.Blocks() && len(p.Fields) > 0 && p.Fix != "" {
 			risks = append(risks, p.String()+"; "+p.Fix)
 		}
 	}

@@ -61,8 +61,7 @@ func (in Input) deleteGroup(name string) shell.Line {
 
 // update returns the commands that apply the spec with the cluster's kOps, replace no node, and do not start the migration.
 func (in Input) update() shell.Line {
-	release, _ := kops.ParseAnyRelease(in.LastKopsVersion())
-	commands := in.specToApply().UpdateCommands(in.shellWithoutOverrides(), release)
+	commands := in.specToApply().UpdateCommandsOf(in.shellWithoutOverrides(), in.LastKopsVersion())
 	if in.isNoneUnapplied() && in.Run == nil && !in.workersHaveNone() {
 		commands = slices.Insert(commands, 0, in.editCluster("--set", "spec.topology.dns.type=Private"))
 	}

@@ -28,6 +28,10 @@ type Input struct {
 
 	// ToKops is the release that is to migrate the cluster. Default: [kops.MigrationRelease].
 	ToKops kops.Release
+	// KopsVersion is the version of the binary that is to update the cluster; empty if none is chosen yet.
+	KopsVersion string
+	// FeatureFlags are those with which that binary would run.
+	FeatureFlags kops.FeatureFlags
 	// ViaKops is true if kops update cluster is to apply the migration's changes, and not Terraform.
 	ViaKops bool
 

@@ -9,6 +9,14 @@ import (
 // migrationRelease returns the release of kOps that is to migrate the cluster.
 func (in Input) migrationRelease() kops.Release { return cmp.Or(in.ToKops, kops.MigrationRelease) }
 
+// MigrationKopsVersion returns the version of kOps that migrates the cluster.
+func (in Input) MigrationKopsVersion() string { return in.kopsVersionOf(in.migrationRelease()) }
+
+// kopsVersionOf returns the patch of a release that would update the cluster: that of the chosen binary, or the one that Muster advises.
+func (in Input) kopsVersionOf(r kops.Release) string {
+	return r.VersionOr(cmp.Or(in.Inspection.Previews.KopsVersion, in.KopsVersion), in.Version)
+}
+
 // stageOfNextKops returns what is blocked by something that only the first kOps without gossip refuses.
 func (in Input) stageOfNextKops() Stage {
 	if in.migrationRelease().Has(kops.Gossip) {

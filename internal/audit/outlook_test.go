@@ -50,6 +50,7 @@ func TestFindingsAreResolvedByTheirDNSMode(t *testing.T) {
 		mirrorNeedsAssets, groupSetting, probePodsRefused, webhookDeadlocks, webhookIsARisk,
 		budgetBlocksToday, instanceProtected, PodIsLost, volumeInZone, nodeSettingMayBeLost,
 		DataOnNode, NextPodRefused, PodIsAwaited, MoveIsSlow, MoveIsStuck, DownWithNode, instanceSettingMayBeLost, noRoutes,
+		adminPolicyDropped, flagEndsBackups,
 	}
 	seen := map[string]bool{}
 	for id, c := range findingCases(t) {

@@ -78,6 +78,7 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 		out.Plan = "" // no plan exists until that is fixed
 	}
 	in.checkSpecReadiness(&out)
+	in.checkAdminPolicyReadiness(r, &out)
 	in.checkImageReadiness(&out)
 	for _, f := range r.Findings {
 		if f.has(brokenNodes) {
@@ -87,6 +88,10 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 		case "MU704":
 			out.addBlocker("%s", f.Summary(r.Cluster))
 			out.Plan = "" // no plan exists until the version is applied or reverted
+		case flagEndsBackups:
+			if target == cluster.None {
+				out.addBlocker("%s %s; %s", f.ID, f.Observed, f.Next)
+			}
 		case "MU506":
 			if leaves && f.ResolvedBy == cluster.Hybrid {
 				out.addBlocker("%s: %s (MU506)", f.Subject, f.Observed)

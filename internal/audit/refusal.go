@@ -16,6 +16,9 @@ var (
 
 // describeRefusal returns what kOps's refusal of a preview is about, and what to do. Only a field of a spec has a command.
 func (in Input) describeRefusal(p Previews) (subject, next string) {
+	if kops.IsOlder(p.KopsVersion, in.Version) {
+		return in.Spec.Name, "kOps " + in.Version + " has last updated the cluster; pass it or a later patch with --kops, or let muster migrate get it with --download-kops"
+	}
 	if strings.Contains(p.Refusal, "get assets") { // a mirror gets the files of the kOps that copies them
 		return in.Spec.Name, "copy the files of kOps " + p.KopsVersion + " to spec.assets.fileRepository: " + CopyAssets(in.Shell().WithKops(p.KopsBinary)).String()
 	}

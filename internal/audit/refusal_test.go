@@ -28,3 +28,13 @@ func TestARefusalIsAboutTheResourceThatKopsMeans(t *testing.T) {
 		}
 	}
 }
+
+func TestARefusedDowngradeNamesTheKopsThatIsNeeded(t *testing.T) {
+	in := healthy()
+	in.Version = "1.36.3"
+
+	_, next := in.describeRefusal(Previews{KopsVersion: "1.36.2", Refusal: "kops version older than last used to update the cluster"})
+	if !strings.Contains(next, "kOps 1.36.3") || !strings.Contains(next, "--download-kops") {
+		t.Errorf("the advice is %q", next)
+	}
+}

@@ -85,6 +85,8 @@ var (
 const (
 	kopsRepo = "https://github.com/kubernetes/kops/"
 	kopsDocs = "https://kops.sigs.k8s.io/"
+
+	removeAPIServerNodes = "remove APIServerNodes from KOPS_FEATURE_FLAGS wherever kOps or Muster runs for this cluster"
 )
 
 // Rules returns all rules, sorted by ID.
@@ -217,13 +219,13 @@ var rules = []Rule{
 		"announce the API downtime, or first grow the control plane and etcd to three nodes"},
 	{"MU604", High, noneAndLater, Unresolved, 0, "the cluster has instance groups of role APIServer",
 		"kOps does not support that role in DNS mode None", kopsRepo + "issues/18240",
-		"add control-plane capacity, and delete these instance groups before you migrate"},
+		"add control-plane capacity, delete these instance groups, and " + removeAPIServerNodes},
 	{"MU605", Medium, kops137, Unresolved, 0, "the spec has gossip fields",
 		"kOps 1.37 refuses these fields, even if they are empty", kopsRepo + "pull/18601",
 		"delete the fields once no node uses gossip"},
 	{"MU606", Medium, nil, Unresolved, 0, "Terraform manages the cluster's resources",
 		"kops reconcile does not support Terraform, and kOps up to 1.36.2 leaves the API addresses out of the Terraform that it generates, so new workers cannot join", kopsRepo + "pull/18789",
-		"migrate with Terraform: muster migrate NAME --via terraform. Before any terraform apply of your own, run muster patch terraform"},
+		"migrate with Terraform: muster migrate NAME --via terraform. Up to kOps 1.36.2, run muster patch terraform before any terraform apply of your own"},
 	{"MU607", High, noneAndLater, Unresolved, 0, "the spec is not compatible with DNS mode None",
 		"kOps either refuses the spec, or accepts it and creates nodes that cannot reach the API", kopsDocs,
 		"change the field that the finding names"},
@@ -386,4 +388,10 @@ var rules = []Rule{
 	{noRoutes, High, migrationStages, Unresolved, 0, "new nodes get no route for their pods",
 		"with kubenet, some versions of AWS's cloud controller write no route once two exist, and a node without one has no pod network", kops.RouteBugURL,
 		"set spec.cloudControllerManager.image to a version with the fix, and update the cluster with its current kOps"},
+	{adminPolicyDropped, High, migrationAndLater, Unresolved, numerous, "Calico stops enforcing a network policy",
+		"Calico 3.32 ignores AdminNetworkPolicies and BaselineAdminNetworkPolicies, so what they deny is open from the first update on", kopsRepo + "pull/18969",
+		"first create a ClusterNetworkPolicy with the same name and rules (muster explain MU776), or accept this finding if the policy can end"},
+	{flagEndsBackups, High, noneAndLater, Unresolved, 0, "a feature flag of kOps ends etcd's backups",
+		"with APIServerNodes, etcd-manager reaches etcd by a name that only gossip resolves, and the cluster still validates without it", kopsRepo + "pull/19170",
+		removeAPIServerNodes},
 }

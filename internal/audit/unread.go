@@ -51,10 +51,13 @@ func reportDeniedReads(in Input, r *Report) {
 	}
 }
 
-// SkippedChecks returns a line for each check of [Inspection.Skipped], and one for the add-ons that could not be read.
+// SkippedChecks returns a line for each check of [Inspection.Skipped], and for the add-ons and the network policies that could not be read.
 func (in Input) SkippedChecks() []string {
 	lines := describeFailedReads(in.Inspection.Skipped)
 	if unread := in.Inspection.Previews.UnreadAddons; unread != "" {
+		lines = append(lines, unread)
+	}
+	if unread := in.describeUnreadAdminPolicies(in.MigrationKopsVersion()); unread != "" && (in.NeedsMigration() || in.ToKops != 0) {
 		lines = append(lines, unread)
 	}
 	return lines

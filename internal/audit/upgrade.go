@@ -13,6 +13,8 @@ import (
 var upgradeChecks = []func(Input, *Report){
 	checkRevertedSpec,
 	checkSpecCompatibility,
+	checkAdminPolicies,
+	checkFeatureFlags,
 	checkKMSUsers,
 	checkMirrors,
 	checkKarpenterGroups,
@@ -50,9 +52,12 @@ type Inspection struct {
 	// OSImages holds status.nodeInfo.osImage of the Nodes, by instance ID.
 	OSImages map[string]string
 	// Run shows whether the rolling replacements can complete.
-	Run       RunInspection
-	Karpenter Karpenter
-	Previews  Previews
+	Run           RunInspection
+	Karpenter     Karpenter
+	AdminPolicies AdminPolicies
+	// HasAPIServerNodesFlag says that the last update had the feature flag [kops.APIServerNodes].
+	HasAPIServerNodesFlag bool
+	Previews              Previews
 	// Gaps are the reads that failed.
 	Gaps []cloud.Gap
 	// Denied are the reads that failed for lack of a permission that a migration requires.

@@ -38,7 +38,7 @@ func compareWithCRD(t *testing.T, path string, s *shape, schema *openAPI) {
 }
 
 func TestFieldsAreThoseOfKopsResourceDefinitions(t *testing.T) {
-	for _, release := range []string{"1.35", "1.36"} {
+	for _, release := range []string{"1.35", "1.36", "1.37"} {
 		for kind, file := range map[string]string{"Cluster": "clusters", "InstanceGroup": "instancegroups"} {
 			var crd struct {
 				Spec struct {

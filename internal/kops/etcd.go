@@ -19,7 +19,7 @@ func LacksEtcd(kopsVersion, etcd string) bool {
 func NewestEtcdPatch(etcd string, versions []string) (newest string) {
 	want := parseSemver(etcd)
 	for _, version := range versions {
-		if v := parseSemver(version); v[0] == want[0] && v[1] == want[1] && (newest == "" || v[2] > parseSemver(newest)[2]) {
+		if v := parseSemver(version); v.hasMinorOf(want) && (newest == "" || v[2] > parseSemver(newest)[2]) {
 			newest = version
 		}
 	}

@@ -101,3 +101,17 @@ func IsKnown(version string) bool {
 
 // IsTested reports whether the tests of migrations run this very version.
 func IsTested(version string) bool { return IsKnown(version) && PatchOf(version).isTested }
+
+// IsOlder reports whether a and b are versions of kOps, and a came before b.
+func IsOlder(a, b string) bool {
+	first, second := parseSemver(a), parseSemver(b)
+	return first != nil && second != nil && slices.Compare(first, second) < 0
+}
+
+// VersionOr returns chosen if that is a version of the release, and otherwise [Release.VersionAfter].
+func (r Release) VersionOr(chosen, last string) string {
+	if release, err := ParseAnyRelease(chosen); err == nil && release == r {
+		return chosen
+	}
+	return r.VersionAfter(last)
+}

@@ -3,6 +3,7 @@ package kops
 import (
 	"fmt"
 	"iter"
+	"slices"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -39,6 +40,17 @@ func NewSpec(objects []*yaml.Node) Spec {
 		}
 	}
 	return s
+}
+
+// SetsNodeLabel reports whether the spec itself gives a label to the nodes of a control-plane group.
+func (s Spec) SetsNodeLabel(group, label string) bool {
+	sections := []Field{s.Cluster.At("kubelet"), s.Cluster.At("masterKubelet")}
+	for _, g := range s.Groups {
+		if g.Name == group {
+			sections = append(sections, g.Spec, g.Spec.At("kubelet"))
+		}
+	}
+	return slices.ContainsFunc(sections, func(f Field) bool { return lookUpMappingValue(f.At("nodeLabels").node, label) != nil })
 }
 
 // Field is a place in a manifest, which may be absent. A value of another type than a method expects reads as absent.

@@ -81,7 +81,21 @@ var checkCases = []struct{ cluster, group, under136, under137 string }{
 	{karpenter, "manager: Karpenter, mixedInstancesPolicy: {instanceRequirements: {excludedInstanceTypes: ['t*']}}", "", "karpenter-excluded-types karpenter-tags"},
 	{"networking: {kopeio: {}}", "", "", "kopeio"},
 	{"networking: {kuberouter: {}}", "", "kube-router-cpu", "kube-router-cpu"},
-	{"networking: {calico: {version: v3.29.0}}", "", "", "pinned-networking"},
+	{"networking: {calico: {version: v3.29.0}}", "", "", "pinned-calico"},
+	{"networking: {calico: {version: v3.32.1}}", "", "", ""},
+	{"networking: {amazonvpc: {imageName: cni}}", "", "", "pinned-networking"},
+	{"certManager: {enabled: true}", "", "", "cert-manager-role cert-manager-port"},
+	{"certManager: {enabled: true, managed: false}", "", "", ""},
+	{"", "kubelet: {clusterDNS: '169.254.20.10,100.64.0.10'}", "cluster-dns-list", "cluster-dns-list"},
+	{"kubelet: {clusterDNS: '100.64.0.10,'}", "", "cluster-dns-list", "cluster-dns-list"},
+	{"masterKubelet: {clusterDNS: '10.0.0.2,100.64.0.10'}", "role: Master", "cluster-dns-list", "cluster-dns-list"},
+	{"kubelet: {clusterDNS: '10.0.0.2,100.64.0.10'}", "kubelet: {clusterDNS: 100.64.0.10}", "", ""},
+	{"kubelet: {clusterDNS: 'fd00:5e4f:ce::a'}, kubeDNS: {upstreamNameservers: [10.0.0.2, 10.0.0.3]}", "", "", ""},
+	{"", "role: Bastion, kubelet: {clusterDNS: '10.0.0.2,100.64.0.10'}", "", ""},
+	{"kubelet: {tlsCipherSuites: ['TLS_AES_128_GCM_SHA256,TLS_AES_256_GCM_SHA384']}", "", "joined-kubelet-entries", "joined-kubelet-entries"},
+	{"", "kubelet: {allowedUnsafeSysctls: ['net.core.somaxconn,kernel.msg*']}", "joined-kubelet-entries", "joined-kubelet-entries"},
+	{"masterKubelet: {kubeReserved: {cpu: '100m,memory=1Gi'}}", "", "joined-kubelet-entries", "joined-kubelet-entries"},
+	{"kubelet: {allowedUnsafeSysctls: [net.core.somaxconn, 'kernel.msg*'], enforceNodeAllocatable: 'pods,kube-reserved'}", "", "", ""},
 	{"authorization: {}", "", "authorization", "authorization"},
 	{"awsLoadBalancerController: {enabled: true, version: v2.4.0}", "", "pinned-addon load-balancer-controller", "pinned-addon load-balancer-controller"},
 	{"hooks: [{manifest: ExecStart=/opt/kops/bin/channels apply}]", "", "channels-binary", "channels-binary"},
@@ -120,6 +134,35 @@ func TestCheckFindsEachDifferenceAndNotItsNearMisses(t *testing.T) {
 	}
 }
 
+func TestTheProblemsFollowBothPatches(t *testing.T) {
+	spec := specWith(t, `networking: {calico: {version: v3.31.3}}, certManager: {enabled: true}, etcdClusters: [{version: 3.6.16}],
+		containerd: {registryMirrors: {a: ['https://m/v2/hub']}}`, "")
+	general := []string{"packages", "inotify", "components-1.37"}
+
+	for _, c := range []struct{ last, next, want string }{
+		{"1.35.1", "1.36.2", "etcd-version mirror-path"},
+		{"1.35.1", "1.36.3", "pinned-calico cert-manager-role cert-manager-port"},
+		{"1.35.1", "1.36.99", "pinned-calico cert-manager-role cert-manager-port"},
+		{"1.34.3", "1.36.3", "pinned-calico cert-manager-port"},
+		{"1.36.2", "1.37.0", "pinned-calico cert-manager-role cert-manager-port"},
+		{"1.36.3", "1.36.3", ""},
+		{"1.36.3", "1.37.0", ""},
+	} {
+		var ids []string
+		for _, p := range CheckUpdate(spec, c.last, c.next) {
+			if p.IsNew && !slices.Contains(general, p.ID) {
+				ids = append(ids, p.ID)
+			}
+			if p.Impact.Blocks() && !p.IsNew {
+				t.Errorf("from %s to %s: %s", c.last, c.next, p)
+			}
+		}
+		if got := strings.Join(ids, " "); got != c.want {
+			t.Errorf("from %s to %s: got %q, want %q", c.last, c.next, got, c.want)
+		}
+	}
+}
+
 func firstBlocker(t *testing.T, clusterFields, groupFields string) SpecProblem {
 	t.Helper()
 	problems := CheckSpec(specWith(t, clusterFields, groupFields), Release136)
@@ -138,6 +181,12 @@ func TestCommandsFixEveryFieldOfAProblemAtOnce(t *testing.T) {
 		},
 		{"", "manager: Karpenter, minSize: 0, maxSize: 0", "kops edit instancegroup nodes --name a --unset=spec.minSize --unset=spec.maxSize"},
 		{"addons: [{manifest: 'file:///a'}, {manifest: 'file:///b'}]", "", "kops edit cluster --name a --unset=spec.addons"},
+		{"", "kubelet: {clusterDNS: '169.254.20.10,100.64.0.10'}", "kops edit instancegroup nodes --name a --set=spec.kubelet.clusterDNS=100.64.0.10"},
+		{
+			"kubeDNS: {nodeLocalDNS: {enabled: true}}", "kubelet: {clusterDNS: '169.254.20.10,100.64.0.10'}",
+			"kops edit instancegroup nodes --name a --set=spec.kubelet.clusterDNS=169.254.20.10",
+		},
+		{"masterKubelet: {clusterDNS: '10.0.0.2,10.0.0.3'}", "role: Master", "kops edit cluster --name a --set=spec.controlPlaneKubelet.clusterDNS=10.0.0.2"},
 		{"addons: [{manifest: 'file:///a'}, {manifest: 's3://stays'}]", "", "kops edit cluster --name a"},
 	} {
 		if got := firstBlocker(t, c.cluster, c.group).EditCommand(shell.Target{Name: "a"}).String(); got != c.want {

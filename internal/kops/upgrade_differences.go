@@ -145,6 +145,18 @@ func differencesIntroducedIn136() []difference {
 			source: "v1.36.2:nodeup/pkg/model/kubelet.go:519",
 		},
 		{
+			id: "cluster-dns-list", since: Release136, only: withFault(TakesOneDNSServer), impact: Breaks, find: findClusterDNSLists,
+			why:    "gives the kubelet this list as one invalid address, so that pods on new nodes resolve no name of a Service",
+			fix:    "keep one address, which has to answer on every node",
+			source: "v1.36.3:nodeup/pkg/model/kubelet.go:307",
+		},
+		{
+			id: "joined-kubelet-entries", since: Release136, impact: Breaks, find: findJoinedKubeletEntries,
+			why:    "no longer passes this as a flag, which the kubelet split at its commas, so that the kubelet does not start on new nodes",
+			fix:    "write each part as an entry of its own",
+			source: "v1.36.3:nodeup/pkg/model/kubelet.go:299",
+		},
+		{
 			id: "etcd-manager-image", since: Release136, impact: Breaks, find: inEachItem("etcdClusters", findEtcdManagerImageWithoutGoRunner),
 			why:    "starts etcd-manager with /go-runner, which images before v3.0." + firstGoRunnerImage + " do not have: etcd does not start on a new control-plane node",
 			fix:    "remove it, so that kOps chooses the image",
@@ -173,6 +185,24 @@ func differencesIntroducedIn136() []difference {
 			why:    "writes this add-on's manifest for a newer version, whose flags a pinned image may not know",
 			fix:    "remove the pin, or compare it with the release notes",
 			source: "v1.36.2:upup/models/cloudup/resources/addons",
+		},
+		{
+			id: "pinned-calico", since: Release136, only: hasCalico332, impact: MayBreak, find: findCalicoPinnedToAnotherMinor,
+			why:    "writes the manifest and the roles of a newer Calico, which a pinned image may not work with",
+			fix:    "remove the pin, or compare it with the release notes",
+			source: "v1.36.3:upup/models/cloudup/resources/addons/networking.projectcalico.org/k8s-1.25.yaml.template",
+		},
+		{
+			id: "cert-manager-role", since: Release136, only: hasCertManager121, impact: MayBreak, find: findTokenRequestRole,
+			why:    "deletes the Role cert-manager-tokenrequest, which an issuer with serviceAccountRef.name cert-manager needs",
+			fix:    "if you have such an issuer, first copy that Role and its RoleBinding under another name, and without their labels",
+			source: "v1.36.3:upup/models/cloudup/resources/addons/certmanager.io/k8s-1.16.yaml.template",
+		},
+		{
+			id: "cert-manager-port", since: Release136, only: hasCertManager121, impact: Changes, find: findUpgradeToCertManager121,
+			why:    "renames the port tcp-prometheus-servicemonitor of cert-manager's Service to http-metrics",
+			fix:    "change the ServiceMonitors and scrape configurations that name it",
+			source: "v1.36.3:upup/models/cloudup/resources/addons/certmanager.io/k8s-1.16.yaml.template:13572",
 		},
 		{
 			id: "kube-router-cpu", since: Release136, impact: Changes, find: isSet("networking", "kuberouter"),
@@ -299,7 +329,7 @@ func differencesIntroducedIn137() []difference {
 			source: "v1.37.0:pkg/model/iam/iam_builder.go:1190",
 		},
 		{
-			id: "pinned-networking", since: Release137, impact: MayBreak, find: pinnedNetworking,
+			id: "pinned-networking", since: Release137, impact: MayBreak, find: isSet("networking", "amazonvpc", "imageName"),
 			why:    "writes this CNI's manifest for a newer version, which a pinned image may not work with",
 			fix:    "remove the pin, or compare it with the release notes",
 			source: "v1.37.0:upup/models/cloudup/resources/addons",

@@ -74,11 +74,6 @@ func pinnedAddons(s subject) []match {
 	return findAny(isSet("awsLoadBalancerController", "version"), isSet("cloudConfig", "awsEBSCSIDriver", "version"), isSet("karpenter", "image"))(s)
 }
 
-// pinnedNetworking is [pinnedAddons] for kOps 1.37.
-func pinnedNetworking(s subject) []match {
-	return findAny(isSet("networking", "calico", "version"), isSet("networking", "amazonvpc", "imageName"))(s)
-}
-
 const channelsBinary = "/opt/kops/bin/channels"
 
 func findHooksUsingChannelsBinary(s subject) (specFields []match) {

@@ -160,3 +160,6 @@ func (v semver) before(major, minor int) bool {
 
 // atLeast reports whether v is a version, and not older than the given one.
 func (v semver) atLeast(major, minor int) bool { return v != nil && !v.before(major, minor) }
+
+// hasMinorOf reports whether v and w are versions that differ at most in their patch.
+func (v semver) hasMinorOf(w semver) bool { return v != nil && w != nil && slices.Equal(v[:2], w[:2]) }

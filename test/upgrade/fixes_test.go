@@ -65,11 +65,12 @@ var notMechanical = map[string]string{
 	"the cause is in the cloud, and has to be found first":    "MU203 MU207 MU314 MU315 MU322 MU501 MU505 MU712 MU717 MU722 MU723 MU725 MU729",
 	"the cause is on a node or in the API, not in the spec":   "MU320 MU321 MU323 MU324 MU325 MU327 MU329 MU503 MU710 MU714 MU715 MU724 MU726 MU727 MU728 MU754 MU760 MU764 MU765 MU766 MU767 MU768",
 	"the cause is an object in the state store, not the spec": "MU716 MU730 MU731 MU732",
-	"the operator has to decide, or to move workloads first":  "MU326 MU328 MU330 MU603 MU604 MU705 MU708 MU719 MU720 MU721 MU761 MU763 kopeio",
+	"the operator has to decide, or to move workloads first":  "MU326 MU328 MU330 MU603 MU604 MU705 MU708 MU719 MU720 MU721 MU761 MU763 MU776 kopeio",
+	"the cause is in the operator's environment":              "MU777",
 	"its fixes are those of the differences between releases": "MU701 MU702",
 	"test/cluster pastes the fixes of edits by hand":          "MU750 MU751 MU752 MU753 MU762 MU770",
 	"the fake has no other cloud than AWS":                    "MU608 gce-zones azure-calico azure-store-url",
-	"the new value is the operator's":                         "kubernetes-too-new file-repository etcd-version containerd-additions containerd-server-additions containerd-registry-tls eviction-list karpenter-disabled karpenter-range karpenter-excluded-types image-volume",
+	"the new value is the operator's":                         "kubernetes-too-new file-repository etcd-version containerd-additions containerd-server-additions containerd-registry-tls eviction-list joined-kubelet-entries karpenter-disabled karpenter-range karpenter-excluded-types image-volume",
 }
 
 func TestKopsHasAppliedEveryPrintedFix(t *testing.T) {
@@ -135,8 +136,9 @@ func printedFixes(t *testing.T) (all []fix) {
 		}
 		all = append(all, f)
 	}
-	specs = append(specs, // which the generated ones lack, since kOps 1.35 refuses them or they take two topics
+	specs = append(specs, // which the generated ones lack, since kOps 1.35 refuses them, they take two topics, or no release refuses them
 		specs[0].with(object{"cluster": object{"masterKubelet": object{"podInfraContainerImage": "pause"}}}),
+		specs[0].with(object{"nodes": object{"kubelet": object{"clusterDNS": "169.254.20.10,100.64.0.10"}}}),
 		specs[0].with(object{"cluster": object{"containerd": object{"version": "1.7.28", "runc": object{"version": "1.3.0"}}}, "nodes": object{"containerd": object{"version": "2.1.4"}}}))
 	for _, s := range slices.DeleteFunc(specs, func(s spec) bool { return len(s.variants) != 1 }) {
 		for _, release := range append([]kops.Release{kops.Release135}, judged...) {

@@ -65,7 +65,10 @@ func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepte
 		if ask.Preview, err = o.preparePreview(ctx, s, seen, namedKops); err != nil {
 			return v, nil, err
 		}
-		ask.Preview.Progress = wait.Show
+		ask.Preview.Progress, namedKops = wait.Show, ask.Preview.Kops
+	}
+	if namedKops != nil {
+		ask.Ask.KopsVersion = namedKops.Version
 	}
 	v, err = verdict.Of(ctx, seen, ask)
 	return v, o.readError(seen, v), err

@@ -58,7 +58,7 @@ func (c caution) shorten(width, rows int) []string {
 
 // cautionAboutTests says how far Muster is tested with a plan. That is a warning only if the plan is untested.
 func cautionAboutTests(pl plan.Plan, operatorApplies bool) caution {
-	sentence, isTested := tested.Describe(tested.ClusterOf(pl, operatorApplies))
+	sentence, isTested := tested.Describe(pl, operatorApplies)
 	c := caution{severity: audit.Info, text: strings.TrimSuffix(sentence, ".")}
 	c.heading, c.staysOnScreen = testsHeading, true // it says that Muster has never run in a real account
 

@@ -71,7 +71,8 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 
 	// Audit again if the plan has changed, or so that the advice, also that of kOps's previews, names the kOps that was just found.
 	adviceLacksKops := m.flags.KopsBefore != "" && v.Report.MissingKops != ""
-	if chosen || adviceLacksKops {
+	isOtherPatch := v.Problem.Release().VersionOr(m.chosenKopsVersion(ctx), seen.Version) != v.Input.MigrationKopsVersion()
+	if chosen || adviceLacksKops || isOtherPatch {
 		v, err = m.check(ctx, seen)
 		if err != nil {
 			return err
@@ -182,6 +183,7 @@ func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict
 	if err != nil {
 		return v, err
 	}
+	o.Ask.KopsVersion = m.chosenKopsVersion(ctx)
 
 	wait := m.s.BeginWait("Auditing the cluster, and planning its migration")
 	defer wait.End()
@@ -190,6 +192,19 @@ func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict
 		err = console.UsageError{Err: v.PlanErr}
 	}
 	return v, err
+}
+
+// chosenKopsVersion returns the version of the binary that migrates; empty until one is chosen. A run reports a binary that does not work.
+func (m *migration) chosenKopsVersion(ctx context.Context) string {
+	if !m.flags.named(kopsFlag).chosen {
+		return ""
+	}
+
+	k, _, err := runner.BackendsOf(ctx).Kops(ctx, m.flags.Kops, m.State)
+	if err != nil {
+		return ""
+	}
+	return k.Version
 }
 
 // checkWithDownloadedKops offers to download what the migration needs, and checks again, so that the advice names a kOps that can

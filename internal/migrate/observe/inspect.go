@@ -30,6 +30,7 @@ var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
 	(*Cluster).inspectLastUpdate,
 	(*Cluster).inspectLastRun,
 	(*Cluster).inspectBootChain,
+	(*Cluster).inspectFeatureFlags,
 	(*Cluster).inspectImages,
 	(*Cluster).inspectLaunches,
 	(*Cluster).inspectOperatingSystems,

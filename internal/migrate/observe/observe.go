@@ -307,7 +307,7 @@ func (c *Cluster) Problem(opts plan.Options) (plan.Problem, []plan.Fact, error) 
 			release = last // that release refuses gossip clusters, whichever release launched their nodes
 		}
 	}
-	opts.Assumed, opts.Nodes = from == "", c.Nodes
+	opts.Assumed, opts.Nodes, opts.PreviousKops = from == "", c.Nodes, c.Version
 	stored := plan.Stored{Rendered: map[string]bool{}, Served: c.configServedByController(), Controller: c.HasDNSController(), CiliumEtcd: in.Manifest.CiliumEtcd}
 	for group, config := range c.Configs {
 		stored.Rendered[group] = !config.Gossip

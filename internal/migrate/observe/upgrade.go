@@ -59,5 +59,6 @@ func Outline(p plan.Problem) (o audit.PlanOutline) {
 // ProblemOfSpec returns the problem of a cluster that is assumed to be as its spec says.
 func ProblemOfSpec(in audit.Input, opts plan.Options) plan.Problem {
 	release, _ := in.AppliedRelease()
+	opts.PreviousKops = in.Version
 	return problem.FromSpec(in.Spec, release, opts)
 }

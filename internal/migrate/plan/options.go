@@ -18,6 +18,10 @@ type Options struct {
 	CreateBalancer     bool // implied where the spec has a load balancer
 	// MaxAway limits the workers that are away at once in all groups together. Default: the spec's rollingUpdate.
 	MaxAway limit.Amount
+	// KopsVersion is that of the binary that migrates. Default: the patch that Muster advises.
+	KopsVersion string
+	// PreviousKops is the version that last updated the cluster. Default: the latest patch of its release.
+	PreviousKops string
 	// Assumed: nothing says which release configured the cluster, so that it is [kops.AssumedRelease].
 	Assumed bool
 	// Nodes holds what a running node shows of cloud-init, by instance group.

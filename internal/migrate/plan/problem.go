@@ -57,6 +57,8 @@ type Problem struct {
 
 	// ToKops is the release that migrates, unless that is [kops.MigrationRelease]. See [Problem.Release].
 	ToKops kops.Release `json:"toKops,omitempty"`
+	// OtherPatch is the version of kOps that migrates, unless that is the one that Muster advises. See [Problem.MigratingKops].
+	OtherPatch string `json:"otherPatch,omitempty"`
 
 	// ResourceGroup is the cluster's on Azure, if the spec names one.
 	ResourceGroup string `json:"resourceGroup,omitempty"`
@@ -157,11 +159,14 @@ type Problem struct {
 	emptiesClassic bool // it is that of a stored plan, whose step make-balancer takes the Classic Load Balancer's targets
 }
 
+// MigratingKops returns the version of kOps that the plan was made for.
+func (p Problem) MigratingKops() string { return p.Release().VersionOr(p.OtherPatch, p.PreviousKops) }
+
 // Options returns the options that the plan was made with, so that a later observation is modeled the same way.
 func (p Problem) Options() Options {
 	return Options{
 		To: p.To, ToKops: p.ToKops, Via: p.Via, Endpoints: p.Endpoints, NoTemporaryChanges: p.NoTemporaryChanges, CreateBalancer: p.CreateBalancer, MaxAway: p.Limit(),
-		Planned: true, PreserveHosts: p.PreserveHosts,
+		KopsVersion: p.OtherPatch, Planned: true, PreserveHosts: p.PreserveHosts,
 	}
 }
 

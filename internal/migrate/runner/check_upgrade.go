@@ -144,6 +144,9 @@ func (r *Runner) verdictOptions(ctx context.Context) verdict.Options {
 		Workloads: r.request.ForWorkloads(),
 	}
 
+	if r.kops != nil {
+		ask.Ask.KopsVersion = r.kops.Version
+	}
 	if r.apiWorks {
 		ask.API, ask.Contexts = r.api, verdict.AnyContext
 	}

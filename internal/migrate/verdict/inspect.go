@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
@@ -12,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/migrate/observe"
@@ -60,6 +62,7 @@ func inspect(ctx context.Context, seen *observe.Cluster, o Options) (in audit.In
 	}
 	in = seen.Audit()
 	in.Reader, in.Workloads, in.Run = &o.Reader, found, progress
+	in.KopsVersion, in.FeatureFlags = o.Ask.KopsVersion, kops.FeatureFlags(os.Getenv(kops.FeatureFlagsVariable))
 	if api.Verified {
 		in.Names.Kubeconfig = hostOf(api.Config)
 	}

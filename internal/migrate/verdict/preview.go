@@ -47,6 +47,9 @@ func (v *Verdict) AddDriftOfFixes(ctx context.Context, seen *observe.Cluster, o 
 	if v.Problem.Via != plan.Kops || seen.Cloud == nil || !slices.ContainsFunc(v.Blockers, audit.Finding.FixRunsAnUpdate) {
 		return
 	}
+	if v.Input.UpdateWouldDropFlag(v.Blockers) {
+		return
+	}
 	m, done, err := v.openMigration(seen, o, accepted)
 	if err != nil {
 		return

@@ -58,6 +58,22 @@ func TestPreviewIsSortedByCause(t *testing.T) {
 	}
 }
 
+func TestTheCNIIsTheFirstOfTheNewVersions(t *testing.T) {
+	addon := "  AddonManifest/prod.k8s.local-addons-networking.projectcalico.org-k8s-1.25\n  \tContents            \n"
+	for _, line := range []string{
+		"-         image: docker.io/calico/node:v3.31.3", "-         image: docker.io/calico/cni:v3.31.3",
+		"+         image: docker.io/calico/node:v3.32.3", "+         image: docker.io/calico/cni:v3.32.3",
+	} {
+		addon += "  \t                    \t" + line + "\n"
+	}
+
+	const next = "  ManagedFile/nodeupconfig-nodes-us-east-1a\n"
+	got := sorted(t, strings.Replace(captured(t), next, addon+"\n"+next, 1), migration).Versions
+	if want := (Version{"calico", "3.31.3", "3.32.3"}); len(got) != 5 || got[0] != want {
+		t.Errorf("got %v; want %v, and then the 4 others", got, want)
+	}
+}
+
 func TestEditsAreSortedApartAndShowNoValues(t *testing.T) {
 	output := strings.NewReplacer(
 		"  LaunchTemplate/nodes-us-east-1a.prod.k8s.local\n", "  LaunchTemplate/nodes-us-east-1a.prod.k8s.local\n  \tInstanceType        \t m5.large -> m5.xlarge\n",

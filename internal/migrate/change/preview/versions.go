@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Version is a component whose version changes.
@@ -20,7 +22,13 @@ var versionPatterns = []*regexp.Regexp{
 	regexp.MustCompile(`^[ -]*image: \S*/([\w.-]+):v?(\d[\w.-]*)`),
 }
 
-// versionsIn returns the components that are in a preview with an old and a new version: first containerd, runc and etcd.
+// cniImages are the names of the images of kOps's networking providers. An upgrade of one matters most, so a short list must have it.
+var cniImages = []string{"amazon-k8s-cni", "calico", "cilium", "flannel", "kindnet", "kube-router"}
+
+// calicoImage matches Calico's images, which have one version and names such as node. A mirror has them as calico-node.
+var calicoImage = regexp.MustCompile(`^[ -]*image: \S*/calico[/-]`)
+
+// versionsIn returns the components that are in a preview with an old and a new version: first the CNI, containerd, runc and etcd.
 func versionsIn(resources []Resource) []Version {
 	all := []Version{}
 	for _, pattern := range versionPatterns {
@@ -36,6 +44,9 @@ func versionsIn(resources []Resource) []Version {
 		}
 	}
 
+	slices.SortStableFunc(all, func(a, b Version) int {
+		return lists.TrueFirst(slices.Contains(cniImages, a.Name), slices.Contains(cniImages, b.Name))
+	})
 	return all
 }
 
@@ -55,6 +66,10 @@ func appendVersionChangesInDiff(all []Version, pattern *regexp.Regexp, f Field) 
 		}
 
 		name := strings.TrimSuffix(m[1], "-slim")
+		if calicoImage.MatchString(line) {
+			name = "calico"
+		}
+
 		isListed := slices.ContainsFunc(all, func(v Version) bool { return v.Name == name })
 		if !isListed {
 			all = append(all, Version{Name: name, From: before[m[1]], To: m[2]})

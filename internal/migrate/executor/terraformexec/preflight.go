@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/terraform"
 	"github.com/muster-dev/muster/internal/shell"
@@ -23,7 +24,7 @@ const preflightTimeout = 10 * time.Minute
 // Preflight checks that generating changes nothing but files, and that the files and the Terraform state belong to the
 // cluster. Unless dry is set, it initializes the root module if necessary.
 func (c *Config) Preflight(ctx context.Context, p plan.Problem, dry bool) error {
-	if !managesFiles(os.Getenv("KOPS_FEATURE_FLAGS")) {
+	if !kops.FeatureFlags(os.Getenv(kops.FeatureFlagsVariable)).Enable(kops.TerraformManagedFiles) {
 		return errors.New("KOPS_FEATURE_FLAGS has -TerraformManagedFiles, with which kOps writes to the state store at once instead of step by step; " +
 			"remove that flag, then generate and apply with the kOps version that last updated the cluster")
 	}
@@ -47,18 +48,6 @@ func (c *Config) Preflight(ctx context.Context, p plan.Problem, dry bool) error 
 		return fmt.Errorf("read the Terraform state of %s: %w", c.Binary.Root, err)
 	}
 	return c.checkManaged(p.Cluster, groups, managed)
-}
-
-// managesFiles reports whether kOps leaves the objects of the state store to Terraform. The last mention of a feature flag counts
-// (v1.36.2:pkg/featureflag/featureflag.go:160).
-func managesFiles(featureFlags string) bool {
-	enabled := true
-	for flag := range strings.SplitSeq(featureFlags, ",") {
-		if flag = strings.TrimSpace(flag); strings.TrimLeft(flag, "+-") == "TerraformManagedFiles" {
-			enabled = flag[0] != '-'
-		}
-	}
-	return enabled
 }
 
 // generatedGroups returns the addresses, without a module, of the Auto Scaling groups in the cluster's generated files. They have

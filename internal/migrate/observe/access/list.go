@@ -69,6 +69,9 @@ func (j Job) reads() []Use {
 		{Purpose: "find the target groups of the AWS Load Balancer Controller, to keep their traffic and to tell them from manual ones", Rules: []Rule{
 			allow("list", "elbv2.k8s.aws", "targetgroupbindings"),
 		}},
+		{Purpose: "find the network policies that a newer Calico would not enforce", Rules: []Rule{
+			allow("list", "policy.networking.k8s.io", "adminnetworkpolicies baselineadminnetworkpolicies clusternetworkpolicies"),
+		}},
 		j.addonReads(),
 	}
 

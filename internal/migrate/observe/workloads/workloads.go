@@ -32,8 +32,13 @@ const maxPageBytes = 32 << 20
 // Inspect reads into c what the upgrade checks need, including the cluster's PodDisruptionBudgets, PersistentVolumes, Nodes and pods.
 // api may be nil.
 func Inspect(ctx context.Context, c *observe.Cluster, api API, o Options) error {
-	if err := c.Inspect(ctx, api); err != nil || api == nil || c.Cloud == nil || !c.Audit().NeedsMigration() {
+	if err := c.Inspect(ctx, api); err != nil || api == nil {
 		return err
+	}
+
+	inspectAdminPolicies(ctx, c, api)
+	if c.Cloud == nil || !c.Audit().NeedsMigration() {
+		return ctx.Err()
 	}
 
 	x, err := readIndexes(ctx, c, api, o)

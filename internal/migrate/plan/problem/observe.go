@@ -77,7 +77,7 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *
 	p.addStepBlockers(c, o)
 	p.SetLimit(c, a.MaxAway)
 	p.TrafficWaits = countTrafficWaits(o.Groups, a)
-	p.CNIRestarts = kops.CNIRestartBatches(c.Networking, r, p.Release(), p.NodeCount())
+	p.setPatch(r, a)
 	if n := len(p.Starts); n > plan.MaxStarts {
 		return *p.Problem, fmt.Errorf("plan %s: too much is unknown about the cluster (%d possible states, and the limit is %d): %s", p.Cluster, n, plan.MaxStarts, w.describeUnreadableResources())
 	}

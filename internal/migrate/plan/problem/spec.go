@@ -124,7 +124,7 @@ func FromSpec(c *cluster.Cluster, r kops.Release, a plan.Options) plan.Problem {
 	p.observeHosts(c, nil, a)
 	p.addStepBlockers(c, nil)
 	p.SetLimit(c, a.MaxAway)
-	p.CNIRestarts = kops.CNIRestartBatches(c.Networking, r, p.Release(), p.NodeCount())
+	p.setPatch(r, a)
 	return *p.Problem
 }
 

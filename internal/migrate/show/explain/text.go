@@ -50,7 +50,7 @@ func Plan(f plan.File) string {
 	}
 	if p.Via != plan.Lab {
 		operatorApplies := p.Via == plan.Terraform || p.WhyManual() != "" // a plan does not know whether its run gets --terraform
-		text, _ := tested.Describe(tested.ClusterOf(f.Plan, operatorApplies))
+		text, _ := tested.Describe(f.Plan, operatorApplies)
 		fmt.Fprintln(&b, text)
 	}
 	writeSection(&b, "RISKS", f.Certificate.Risks)

@@ -10,12 +10,36 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// Describe says in a few sentences how far this binary is tested with a cluster. If isTested is false, they are a warning.
-func Describe(c Cluster) (text string, isTested bool) {
-	return Recorded().Describe(c, builtProduct())
+// Describe says in a few sentences how far this binary is tested with a plan. If isTested is false, they are a warning. operatorApplies
+// is as for [ClusterOf].
+func Describe(pl plan.Plan, operatorApplies bool) (text string, isTested bool) {
+	if why := describeUntestedKops(pl.Problem); why != "" {
+		return untested(why), false
+	}
+	return Recorded().Describe(ClusterOf(pl, operatorApplies), builtProduct())
+}
+
+// describeUntestedKops names a version of a plan's kOps that Muster does not know, or that no test migrates with; empty if it has none.
+func describeUntestedKops(p plan.Problem) string {
+	versions := []string{p.MigratingKops()}
+	if _, err := kops.ParseRelease(p.PreviousKops); err == nil { // another release has no test at all
+		versions = append(versions, p.PreviousKops)
+	}
+
+	for _, version := range versions {
+		if !kops.IsKnown(version) {
+			return "Muster does not know kOps " + version + ", and assumes that it works as " + kops.PatchOf(version).Version + " does"
+		}
+	}
+	if !kops.IsTested(p.MigratingKops()) {
+		return "no test has migrated with kOps " + p.MigratingKops()
+	}
+	return ""
 }
 
 // Describe is the function [Describe] for a binary whose product code has some digest, which is empty if it is unknown.

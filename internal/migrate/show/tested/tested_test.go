@@ -185,3 +185,23 @@ func TestAClusterIsReadFromItsPlan(t *testing.T) {
 		t.Errorf("with printed commands, got %+v, want %+v", got, want)
 	}
 }
+
+func TestAPatchWithoutATestIsNamed(t *testing.T) {
+	for _, tt := range []struct{ previous, migrating, want string }{
+		{"1.35.1", "1.36.99", "Untested: Muster does not know kOps 1.36.99, and assumes that it works as 1.36.3 does."},
+		{"1.36.99", "", "Untested: Muster does not know kOps 1.36.99,"},
+		{"1.35.99", "", "Untested: Muster does not know kOps 1.35.99, and assumes that it works as 1.35.2 does."},
+		{"1.35.1", "1.36.1", "Untested: no test has migrated with kOps 1.36.1."},
+	} {
+		text, isTested := Describe(plan.Plan{Problem: plan.Problem{PreviousKops: tt.previous, OtherPatch: tt.migrating}}, false)
+		if isTested || !strings.HasPrefix(text, tt.want) {
+			t.Errorf("%+v: got %q", tt, text)
+		}
+	}
+
+	for _, p := range []plan.Problem{{PreviousKops: "1.35.2"}, {PreviousKops: "1.35", OtherPatch: "1.36.2"}, {ToKops: kops.Release137}} {
+		if why := describeUntestedKops(p); why != "" {
+			t.Errorf("from %q with %s: %s", p.PreviousKops, p.MigratingKops(), why)
+		}
+	}
+}
