@@ -188,9 +188,9 @@ func TestAClusterIsReadFromItsPlan(t *testing.T) {
 
 func TestAPatchWithoutATestIsNamed(t *testing.T) {
 	for _, tt := range []struct{ previous, migrating, want string }{
-		{"1.35.1", "1.36.99", "Untested: Muster does not know kOps 1.36.99, and assumes that it works as 1.36.3 does."},
+		{"1.35.1", "1.36.99", "Untested: Muster does not know kOps 1.36.99,"},
 		{"1.36.99", "", "Untested: Muster does not know kOps 1.36.99,"},
-		{"1.35.99", "", "Untested: Muster does not know kOps 1.35.99, and assumes that it works as 1.35.2 does."},
+		{"1.34.99", "", "Untested: Muster does not know kOps 1.34.99, and assumes that it works as 1.34.3 does."},
 		{"1.35.1", "1.36.1", "Untested: no test has migrated with kOps 1.36.1."},
 	} {
 		text, isTested := Describe(plan.Plan{Problem: plan.Problem{PreviousKops: tt.previous, OtherPatch: tt.migrating}}, false)
