@@ -72,7 +72,7 @@ func newSimulation(ctx context.Context, t *testing.T) (*simulation, error) {
 	st := &mem.Store{Name: bucket}
 	s := &simulation{store: st, aws: kopstest.FakeAWS{Store: st}, api: kubetest.New()}
 	s.booter = &kopstest.Booter{Cluster: clusterName, Store: st, Provider: s.aws, Kube: s.api.Client(t), Every: 10 * time.Second, NoWebPods: true, EditNode: describeNode}
-	if err := errors.Join(s.storeSpecs(ctx), s.createCloud(ctx), s.backUpEtcd(ctx)); err != nil {
+	if err := errors.Join(s.storeSpecs(ctx), s.createCloud(ctx), s.backUpEtcd(ctx), s.booter.DeployCoreDNS(ctx)); err != nil {
 		return nil, fmt.Errorf("create the simulated cluster: %w", err)
 	}
 	s.api.Mux.HandleFunc("GET /version", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"gitVersion":"v1.34.2"}`) })
@@ -87,11 +87,6 @@ func newSimulation(ctx context.Context, t *testing.T) (*simulation, error) {
 	s.delayBoots()
 	s.apps = workloadtest.Start(s.api, 1, applications...)
 	go s.pushTheImageAgain(ctx)
-	go func() {
-		for sleep(ctx, 15*time.Minute) == nil {
-			_ = s.backUpEtcd(ctx) // Muster reports a backup that is missing
-		}
-	}()
 	return s, nil
 }
 
@@ -110,7 +105,7 @@ func (s *simulation) storeSpecs(ctx context.Context) error {
 	})
 }
 
-// backUpEtcd writes what etcd-manager leaves in the state store.
+// backUpEtcd writes what etcd-manager leaves in the state store. The booter takes the later backups.
 func (s *simulation) backUpEtcd(ctx context.Context) (err error) {
 	backup := time.Now().UTC().Format(time.RFC3339) + "-000001/_etcd_backup.meta"
 	for _, etcd := range etcdClusters {

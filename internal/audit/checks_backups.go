@@ -26,8 +26,8 @@ type Backup struct {
 	Unread bool
 }
 
-// isRecent allows for a backup that failed once, and for an election of etcd-manager's leader.
-func (b Backup) isRecent() bool { return b.Found && b.Age <= max(time.Hour, 2*b.Interval) }
+// IsRecent allows for a backup that failed once, and for an election of etcd-manager's leader.
+func (b Backup) IsRecent() bool { return b.Found && b.Age <= max(time.Hour, 2*b.Interval) }
 
 // isDisposable reports whether the etcd cluster has only objects that expire anyway.
 func (b Backup) isDisposable() bool { return b.Etcd == "events" || b.Etcd == "leases" }
@@ -35,7 +35,7 @@ func (b Backup) isDisposable() bool { return b.Etcd == "events" || b.Etcd == "le
 // describeMissingOrOld returns "" unless the etcd cluster is known to lack a recent backup.
 func (b Backup) describeMissingOrOld() string {
 	switch {
-	case b.Unread || b.isRecent():
+	case b.Unread || b.IsRecent():
 		return ""
 	case !b.Found:
 		return fmt.Sprintf("etcd cluster %s has no backup in %s", b.Etcd, b.Store)

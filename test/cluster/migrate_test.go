@@ -77,6 +77,7 @@ func (s *setup) typeLine(code int, line string) string {
 // A pipeline that only pastes what it is told migrates the cluster, and migrate and reconcile continue each other's run.
 func TestMigrateInAPipeline(t *testing.T) {
 	s := newMigrateSetup(t, "gossip-1.35")
+	s.runDNSAndBackups()
 	before := instances(s.observe().Cloud)
 	s.onlyReads("migrate")
 	readOnly := func(args ...string) func() *command {
@@ -103,6 +104,7 @@ func TestMigrateInAPipeline(t *testing.T) {
 	}
 	s.wantReplaced(before, cluster.RoleNode)
 	s.wantReplaced(before, cluster.RoleControlPlane)
+	s.wantResultsTested()
 	s.nothingGossips()
 }
 

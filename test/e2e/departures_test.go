@@ -92,6 +92,13 @@ func (c *cluster) slowDownCloud() {
 	}
 }
 
+// withFrequentBackups keeps CI short. Unless etcd-manager's leader happens to be replaced last, Muster waits for its next backup, which
+// by default comes up to 15 minutes later. The other scenarios have that default.
+func withFrequentBackups(s clusterSpec) clusterSpec {
+	s.flags = append(slices.Clone(s.flags), "--set=spec.etcdClusters[*].manager.backupInterval=30s")
+	return s
+}
+
 // Two departures are not in the spec, because a machine's cgroup may have no controllers: the kubelet creates no cgroups for QoS
 // classes (machine/image.go), and containers have no limits (fake/runc.go). Pulls are also quicker than on a real node, because
 // images share their large files (mirror/shared.go).

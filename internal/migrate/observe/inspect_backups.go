@@ -40,28 +40,58 @@ func (c *Cluster) inspectEtcdBackups(ctx context.Context, from Sources) {
 func (c *Cluster) Backups(ctx context.Context, st store.Store, laterKops ...string) (backups []audit.Backup, gaps []cloud.Gap) {
 	kopsVersions := append(c.controlPlaneKopsVersions(), laterKops...)
 	for _, etcd := range c.etcdClusters() {
-		b := audit.Backup{Etcd: etcd.At("name").Text(), Interval: defaultBackupInterval, Obstacles: c.Features.Spec.RestoreObstacles(etcd, kopsVersions)}
-		if interval, err := time.ParseDuration(etcd.At("manager", "backupInterval").Text()); err == nil {
-			b.Interval = interval
-		}
-		var latest time.Time
-		backupStore, prefix, err := c.openBackupStore(ctx, st, etcd)
-		if err == nil {
-			latest, err = latestBackup(ctx, backupStore, prefix)
-		}
-		if err != nil {
-			gaps = append(gaps, cloud.Gap{What: audit.GapBackups, Subject: b.Etcd, Why: err.Error()})
+		latest := c.readLatestBackup(ctx, st, etcd)
+		b := audit.Backup{Etcd: latest.Etcd, Interval: latest.Interval, Obstacles: c.Features.Spec.RestoreObstacles(etcd, kopsVersions)}
+		if latest.Err != nil {
+			gaps = append(gaps, cloud.Gap{What: audit.GapBackups, Subject: b.Etcd, Why: latest.Err.Error()})
 			if b.Unread = true; len(b.Obstacles) > 0 {
 				backups = append(backups, b)
 			}
 			continue
 		}
-		if b.Store, b.Found = store.Where(backupStore, prefix), !latest.IsZero(); b.Found {
-			b.Age = time.Since(latest)
+		if b.Store, b.Found = latest.Store, !latest.Taken.IsZero(); b.Found {
+			b.Age = time.Since(latest.Taken)
 		}
 		backups = append(backups, b)
 	}
 	return backups, gaps
+}
+
+// LatestBackup is what the backup store of an etcd cluster shows.
+type LatestBackup struct {
+	Etcd     string        // the etcd cluster's name
+	Store    string        // the URL of its backup store
+	Interval time.Duration // between backups, according to the spec
+	Taken    time.Time     // by the node's clock; zero if there is no backup
+	Err      error         // why the store could not be read
+}
+
+// IsOutOfReach reports whether the operator cannot read the backup store, however often Muster tries.
+func (b LatestBackup) IsOutOfReach() bool {
+	_, isUnreachable := errors.AsType[*unreachableError](b.Err)
+	return isUnreachable || errors.Is(b.Err, store.ErrDenied)
+}
+
+// LatestBackups returns the latest complete backup of each etcd cluster.
+func (c *Cluster) LatestBackups(ctx context.Context, st store.Store) (all []LatestBackup) {
+	for _, etcd := range c.etcdClusters() {
+		all = append(all, c.readLatestBackup(ctx, st, etcd))
+	}
+	return all
+}
+
+func (c *Cluster) readLatestBackup(ctx context.Context, st store.Store, etcd kops.Field) LatestBackup {
+	b := LatestBackup{Etcd: etcd.At("name").Text(), Interval: defaultBackupInterval}
+	if interval, err := time.ParseDuration(etcd.At("manager", "backupInterval").Text()); err == nil {
+		b.Interval = interval
+	}
+
+	backupStore, prefix, err := c.openBackupStore(ctx, st, etcd)
+	if b.Err = err; err == nil {
+		b.Store = store.Where(backupStore, prefix)
+		b.Taken, b.Err = latestBackup(ctx, backupStore, prefix)
+	}
+	return b
 }
 
 // MissingBackup is [audit.MissingBackup] for the current backups. runningKops is a version of kOps that the control plane may still have.

@@ -72,7 +72,7 @@ func (r *Runner) newManualExecutor(ctx context.Context) *manualexec.Executor {
 		Env: r.env, Plan: file.Plan, Spec: r.stored.Spec, Migrating: r.kops, Previous: r.oldKops, OldKopsVersion: oldVersion,
 		Workspace: plan.Workspace{Target: r.config.Shell.WithKops(migrating), KopsBefore: o.KopsBefore, Dir: o.TargetDir, Root: o.Terraform.Root, Module: o.Terraform.Module},
 		Confirmed: lists.Map(o.Confirmed, func(id string) plan.StepID { return plan.StepID(id) }),
-		Within:    o.ApplyTimeout, Every: o.Interval,
+		Within:    o.ApplyTimeout, Every: o.Interval, Accepts: r.acceptsLoss(ctx),
 	})
 }
 

@@ -51,8 +51,12 @@ type Booter struct {
 
 	refuse atomic.Pointer[func(g cloud.Group, i cloud.Instance) bool]
 	// registry is the only one that kubelets can pull from; see [Booter.RestrictPulls].
-	registry atomic.Pointer[string]
-	cutOff   atomic.Pointer[func(node string) bool]
+	registry    atomic.Pointer[string]
+	cutOff      atomic.Pointer[func(node string) bool]
+	resolvers   atomic.Pointer[func(node string) Resolver]
+	backupsFail atomic.Pointer[func(instance string) bool]
+	// backedUp has the last backup of each etcd-manager that has led, by instance and etcd cluster. Only [Booter.Run] uses it.
+	backedUp map[[2]string]time.Time
 
 	mu           sync.Mutex // guards what follows
 	nodes        int
@@ -154,8 +158,9 @@ func (b *Booter) String() string {
 // place is a machine that is a node, or became one in this look.
 type place struct {
 	cloud.Instance
-	role cluster.Role
-	node *corev1.Node
+	group string
+	role  cluster.Role
+	node  *corev1.Node
 }
 
 // observe does once what machines do: it boots those that would join, and lets each
@@ -189,7 +194,7 @@ func (b *Booter) observe(ctx context.Context) (map[string]place, error) {
 			if strings.Contains(i.State, "terminat") || strings.Contains(i.State, "shutting") || strings.HasPrefix(i.State, "warmed") {
 				continue
 			}
-			at := place{Instance: i, role: g.Role, node: registered[i.ID]}
+			at := place{Instance: i, group: g.Name, role: g.Role, node: registered[i.ID]}
 			if at.node == nil {
 				config, err := b.readNodeConfig(ctx, g)
 				if err != nil {
@@ -218,7 +223,7 @@ func (b *Booter) observe(ctx context.Context) (map[string]place, error) {
 			}
 		}
 	}
-	return there, errors.Join(b.kubelets(ctx, seen.Cloud, there, booted), b.prune(ctx, seen, there))
+	return there, errors.Join(b.kubelets(ctx, seen.Cloud, there, booted), b.prune(ctx, seen, there), b.takeBackups(ctx, seen, there))
 }
 
 // gossipAnnotation marks the Node of a control-plane instance that runs protokube.

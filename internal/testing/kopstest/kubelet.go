@@ -46,6 +46,8 @@ func (b *Booter) kubelets(ctx context.Context, o *cloud.Observation, there map[s
 			errs = append(errs, b.runProbePod(ctx, o, at, p))
 		case strings.HasPrefix(p.Name, "muster-traffic-"):
 			errs = append(errs, b.runTrafficPod(ctx, there, at, p))
+		case strings.HasPrefix(p.Name, "muster-dns-"):
+			errs = append(errs, b.runCoreDNS(ctx, at, p))
 		case p.Name == "muster-boot-probe":
 			errs = append(errs, b.report(ctx, p, at.admit(at.startupProbes(p, booted))))
 		case p.Name == "muster-pull-probe":

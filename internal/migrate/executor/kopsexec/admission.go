@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/endpointcheck"
 	"github.com/muster-dev/muster/internal/migrate/executor/podnetwork"
+	"github.com/muster-dev/muster/internal/migrate/executor/probepod"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 )
 
@@ -55,7 +56,7 @@ func (e *Executor) submit(ctx context.Context, pods []*corev1.Pod) (refusal stri
 		case err == nil, apierrors.IsAlreadyExists(err): // the pod is admitted, since its name is checked last
 		case strings.Contains(err.Error(), "cannot create resource"), strings.Contains(err.Error(), "does not support dry run"):
 			return "", err
-		case apierrors.IsForbidden(err), apierrors.IsInvalid(err), strings.Contains(err.Error(), "admission webhook"):
+		case probepod.IsRefused(err):
 			return humanize.Line(err.Error()), nil
 		default:
 			return "", err

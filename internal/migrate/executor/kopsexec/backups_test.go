@@ -28,6 +28,7 @@ func TestTheApprovalOfTheControlPlaneComesWithTheAgeOfTheBackup(t *testing.T) {
 		}
 		want(plan.StepScrub, "")
 		want(plan.StepRollControlPlane, "warning: etcd cluster main has no backup")
+		time.Sleep(time.Minute) // until etcd-manager's first attempt is over
 		s.editObject("backups/etcd/main/"+time.Now().UTC().Format(time.RFC3339)+"-000001/_etcd_backup.meta", "", "{}")
 		time.Sleep(6 * time.Minute)
 		want(plan.StepRollControlPlane, "the latest backup of etcd cluster main is 6 min old")

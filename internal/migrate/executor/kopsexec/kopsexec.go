@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/change/shown"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/executor/backupcheck"
 	"github.com/muster-dev/muster/internal/migrate/executor/dnscontroller"
 	"github.com/muster-dev/muster/internal/migrate/executor/endpointcheck"
 	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
@@ -59,6 +60,7 @@ type Executor struct {
 	replacer      *replace.Replacer
 	endpoints     endpointcheck.Checker
 	dnsController dnscontroller.Keeper
+	backups       backupcheck.Checker
 	terraform     *terraformexec.Applier // nil in a plan via kOps
 	shown         *shown.Record          // until it is stored
 }
@@ -87,6 +89,7 @@ func New(c Config) (*Executor, error) {
 	env := step.NewEnv(c.Config)
 	e := &Executor{
 		env: env, replacer: replace.New(env, c.Options), dnsController: dnscontroller.NewKeeper(env),
+		backups:   backupcheck.Checker{Env: env, Accepts: c.AcceptsLoss},
 		endpoints: endpointcheck.New(env, func(ctx context.Context) ([]netip.Addr, error) { return floatingip.Addresses(ctx, env) }),
 	}
 	if c.Terraform != nil {

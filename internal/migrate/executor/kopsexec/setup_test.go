@@ -65,6 +65,9 @@ func (s *setup) boot(every time.Duration) {
 func (s *setup) runBooter(booter *kopstest.Booter) {
 	s.t.Helper()
 	s.booter = booter
+	if err := booter.DeployCoreDNS(s.t.Context()); err != nil {
+		s.t.Fatal(err)
+	}
 	ctx, stop := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { s.booter.Run(ctx) })

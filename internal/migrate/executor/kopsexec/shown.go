@@ -35,6 +35,9 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 	if err := e.env.CheckEtcdKeptItsData(ctx, s); err != nil {
 		return err
 	}
+	if err := e.backups.RequireBeforeCleanup(ctx, s, logf); err != nil {
+		return err
+	}
 	if err := webhookcheck.Require(ctx, e.env, s, logf); err != nil {
 		return err
 	}

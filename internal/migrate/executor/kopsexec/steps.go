@@ -44,6 +44,7 @@ func (e *Executor) assembleSteps(floatingIPs floatingip.Config) step.Table {
 	}
 
 	podnetwork.Extend(steps, e.env, e.replacer)
+	steps[plan.StepRollControlPlane] = steps[plan.StepRollControlPlane].Then(step.Step{Actions: e.backups.Actions})
 	e.pinEtcd(steps)
 	e.keepNodes(steps)
 	e.keepEdits(steps)

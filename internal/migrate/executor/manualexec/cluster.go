@@ -40,6 +40,7 @@ type Cluster struct {
 	Workspace plan.Workspace
 	// These are as in [Config].
 	Confirmed     []plan.StepID
+	Accepts       func(findingID, subject string) bool
 	Within, Every time.Duration
 }
 
@@ -49,7 +50,7 @@ func ForCluster(c Cluster) *Executor {
 	cfg := Config{
 		Problem: c.Plan.Problem, Steps: plan.IDs(c.Plan.Steps), Observe: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
 		Prepare: c.prepare, Advise: c.advise, Env: c.Env,
-		Etcd: c.Etcd(), Confirmed: c.Confirmed, Within: c.Within, Every: c.Every,
+		Etcd: c.Etcd(), Confirmed: c.Confirmed, Accepts: c.Accepts, Within: c.Within, Every: c.Every,
 	}
 	if c.Kube != nil {
 		cfg.NodesReady, cfg.NeedUpdate = w.readinessProblem, w.needUpdate

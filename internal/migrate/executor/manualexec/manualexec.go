@@ -25,6 +25,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/executor/backupcheck"
 	"github.com/muster-dev/muster/internal/migrate/executor/keptedits"
 	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
@@ -67,13 +68,15 @@ type Config struct {
 	Etcd EtcdGuard
 	// Advise implements [reconcile.ApprovalAdviser]. Default: no advice.
 	Advise func(ctx context.Context, s plan.Planned) []string
-	// Env is for the checks that all executors share: of etcd's data, and of the DNS names of a load balancer. Default: neither is checked.
+	// Env is for the checks that all executors share: of etcd's data and backups, and of the DNS names of a load balancer. Default: none is made.
 	Env *step.Env
 	// NeedUpdate returns the instances that kops rolling-update cluster would replace. It is called after Observe, and needs
 	// NodesReady. A migration to None is not done while there are any. Default: the operator is told to check.
 	NeedUpdate func(ctx context.Context) (ids []string, _ error)
 	// Confirmed has the IDs of unobservable steps that the operator confirms are done.
 	Confirmed []plan.StepID
+	// Accepts reports whether the operator has accepted a finding. Default: none is accepted.
+	Accepts func(findingID, subject string) bool
 	// Within is how long a step may take to be applied. Default 2 h. Then the run
 	// stops; started again, it resumes at the same step.
 	Within time.Duration
@@ -110,7 +113,7 @@ func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) []string 
 	return e.cfg.Advise(ctx, s)
 }
 
-// PrepareStep fails if etcd has lost data, or if a webhook would keep a new control-plane node from working.
+// PrepareStep fails if etcd has lost data or has no new backup, or if a webhook would keep a new control-plane node from working.
 func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(string)) error {
 	if e.cfg.Env == nil {
 		return nil
@@ -118,7 +121,14 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 	if err := e.cfg.Env.CheckEtcdKeptItsData(ctx, s); err != nil {
 		return err
 	}
+	if err := e.backups().RequireBeforeCleanup(ctx, s, logf); err != nil {
+		return err
+	}
 	return webhookcheck.Require(ctx, e.cfg.Env, s, logf)
+}
+
+func (e *Executor) backups() backupcheck.Checker {
+	return backupcheck.Checker{Env: e.cfg.Env, Accepts: e.cfg.Accepts}
 }
 
 // observeTimeout bounds one observation of the cluster.
@@ -150,8 +160,27 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 		return nil, err
 	}
 
+	if len(actions) == 0 {
+		if actions, err = e.backupActions(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+
 	edits, err := e.keptEditsActions(ctx, s)
 	return slices.Concat(names, actions, edits, e.finalActions(s)), err
+}
+
+// backupActions returns the wait for a backup of etcd, once the operator has replaced the control plane.
+func (e *Executor) backupActions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
+	if e.cfg.Env == nil || s.Reverts || !s.ID.ReplacesAll(cluster.RoleControlPlane) {
+		return nil, nil
+	}
+
+	w, err := e.cfg.Env.ObserveCloud(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return e.backups().Actions(ctx, w, s)
 }
 
 // keptEditsActions returns what makes the kept edits of add-ons again after a step. No final task changes an add-on.

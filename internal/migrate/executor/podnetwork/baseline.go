@@ -33,7 +33,7 @@ func (c *checker) baseline(_ context.Context, w step.Snapshot, s plan.Planned) (
 		ID: "pod-network", What: "test that the control plane reaches a pod on a worker",
 		Do: func(ctx context.Context, logf func(string)) error {
 			c.reset(logf)
-			defer c.deletePods(ctx)
+			defer deletePods(ctx, c.env, podPrefix)
 			if err := probepod.DeleteAll(ctx, c.env.Kube, podPrefix); err != nil {
 				return err
 			}

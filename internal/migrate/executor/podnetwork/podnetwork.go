@@ -3,6 +3,9 @@
 //
 // A pause pod on the worker gets an address, and the kubelet of a control-plane node connects to it. Nothing listens there, so a
 // refused connection shows that packets travel both ways.
+//
+// The first new worker of each group must also have a pod that resolves a Service's name, unless that fails on an old node too. A kubelet
+// can be Ready while it gives pods the wrong resolver (https://github.com/kubernetes/kops/pull/19046).
 package podnetwork
 
 import (
@@ -39,14 +42,18 @@ type checker struct {
 	source   int
 }
 
-// Extend adds the test to the step prove and to the replacement of workers, unless the operator has validation ignore its pods.
+// Extend adds each test to the replacement of workers, and the first to the step prove, unless the operator has validation ignore its pods.
 func Extend(steps step.Table, env *step.Env, r *replace.Replacer) {
-	if r.IgnoresPod(namespace, podPrefix) {
-		return
+	if !r.IgnoresPod(namespace, podPrefix) {
+		c := &checker{env: env, passed: map[string]bool{}}
+		r.Extend(replace.Extension{Prepare: c.begin, Amend: c.amend, Finish: c.finish})
+		steps[plan.StepProve] = steps[plan.StepProve].Then(step.Step{Actions: c.baseline})
 	}
-	c := &checker{env: env, passed: map[string]bool{}}
-	r.Extend(replace.Extension{Prepare: c.begin, Amend: c.amend, Finish: c.finish})
-	steps[plan.StepProve] = steps[plan.StepProve].Then(step.Step{Actions: c.baseline})
+
+	if !r.IgnoresPod(namespace, lookupPrefix) {
+		c := &nameChecker{env: env, settled: map[string]bool{}}
+		r.Extend(replace.Extension{Prepare: c.begin, Amend: c.amend, Finish: c.finish})
+	}
 }
 
 func (c *checker) begin(ctx context.Context, r replace.Run) error {
@@ -64,14 +71,14 @@ func (c *checker) reset(logf func(string)) {
 func (c *checker) finish(ctx context.Context) {
 	if c.testing {
 		c.testing = false
-		c.deletePods(ctx)
+		deletePods(ctx, c.env, podPrefix)
 	}
 }
 
-func (c *checker) deletePods(ctx context.Context) {
+func deletePods(ctx context.Context, env *step.Env, prefix string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
-	_ = probepod.DeleteAll(ctx, c.env.Kube, podPrefix) // if this fails, they end by themselves, and the next roll deletes them
+	_ = probepod.DeleteAll(ctx, env.Kube, prefix) // if this fails, they end by themselves, and the next roll deletes them
 }
 
 // amend gives each new worker a problem until it has passed.

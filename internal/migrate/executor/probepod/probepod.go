@@ -45,6 +45,11 @@ func Ensure(ctx context.Context, client typed.Client, want *corev1.Pod) (*corev1
 	return pod, err
 }
 
+// IsRefused reports whether an admission policy, a webhook or a quota has refused to create a pod.
+func IsRefused(err error) bool {
+	return apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || strings.Contains(err.Error(), "admission webhook")
+}
+
 // Events returns the events of a pod, and whether the kubelet may be dropping further ones. A new pod gets new events.
 func Events(ctx context.Context, client typed.Client, pod *corev1.Pod) (events []corev1.Event, dropping bool, _ error) {
 	list, err := client.CoreV1().Events(pod.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.uid=" + string(pod.UID)})

@@ -3,6 +3,7 @@
 package etcdmanager
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -52,7 +53,7 @@ func (l *leader) reconcile(ctx context.Context, members []string) error {
 		}
 		return err
 	}
-	if err := l.backUp(ctx); err != nil {
+	if err := l.backUp(ctx, statuses); err != nil {
 		log.Print(err)
 	}
 	member := nextToRestart(statuses, len(members), l.wanted)
@@ -64,15 +65,25 @@ func (l *leader) reconcile(ctx context.Context, members []string) error {
 	return err
 }
 
-// backupInterval is the default of the flag backup-interval.
-const backupInterval = 15 * time.Minute
+// isBackupDue is true when a process first leads, and then once in each interval. A backup takes a healthy member
+// (pkg/controller/controller.go:569).
+func (l *leader) isBackupDue(statuses map[string]status, now time.Time) (bool, error) {
+	interval, err := time.ParseDuration(cmp.Or(l.flags["backup-interval"], "15m"))
+	if err != nil {
+		return false, err
+	}
+
+	hasHealthyMember := slices.ContainsFunc(slices.Collect(maps.Values(statuses)), func(s status) bool { return s.Healthy })
+	return hasHealthyMember && now.Sub(l.backedUp) > interval, nil
+}
 
 // backUp writes the file by which a backup counts as complete (pkg/backup/vfs.go), and no data.
-func (l *leader) backUp(ctx context.Context) error {
-	if time.Since(l.backedUp) < backupInterval {
-		return nil
-	}
+func (l *leader) backUp(ctx context.Context, statuses map[string]status) error {
 	now := time.Now()
+	if isDue, err := l.isBackupDue(statuses, now); !isDue {
+		return err
+	}
+
 	err := l.cloud.WriteObject(ctx, l.cloud.backupStore()+"/"+now.UTC().Format(time.RFC3339)+"-000001/_etcd_backup.meta", "{}")
 	if err == nil {
 		l.backedUp = now
