@@ -95,7 +95,7 @@ func TestNothingIsDrainedForACanaryWhosePodsResolveNoService(t *testing.T) {
 				for range 2 { // a new process tests the canary again
 					s.wantStopWithoutLoss(f, nil, "has no pod that has resolved kubernetes.default.svc", tt.want, "--ignore-pod 'kube-system/muster-dns-*'")
 				}
-				if left := s.kube.Pods("kube-system/muster-dns-"); len(left) > 0 {
+				if left := s.kube.Pods("muster-dns-"); len(left) > 0 {
 					t.Errorf("%d test pods are left", len(left))
 				}
 
@@ -103,6 +103,21 @@ func TestNothingIsDrainedForACanaryWhosePodsResolveNoService(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestACanaryThatHasReplacedTheOnlyWorkerIsTestedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := slowSetup(t, 1)
+		s.editObject("instancegroup/nodes-a", "  role: Node", "  rollingUpdate: {maxSurge: 0, maxUnavailable: 1}\n  role: Node")
+		f := s.plan(cluster.Hybrid)
+		s.setResolvers(kopstest.ClusterDNS, kopstest.DroppedDNS)
+
+		for range 2 {
+			if r, progress := s.reconcileOnce(f, reconcile.Config{}, nil); !strings.Contains(r.Why, "although a pod on the old node") {
+				t.Fatalf("%+v\n%s", r, progress)
+			}
+		}
+	})
 }
 
 func TestARollbackDoesNotWaitForNames(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/probepod"
 )
 
@@ -22,7 +24,10 @@ import (
 // Service's address, and exits with an error that has the result (coredns v1.13.2:plugin/health/health.go). It connects to nothing else.
 
 const (
-	lookupPrefix = "muster-dns-"
+	lookupPrefix    = "muster-dns-"
+	lookupContainer = "lookup"
+	// longestLookup is more than a resolver needs for three nameservers and six domains.
+	longestLookup = time.Minute
 	// serviceName exists in every cluster. It lacks the cluster's domain, which the pod's search path has to supply.
 	serviceName = "kubernetes.default.svc"
 	corefile    = ".:5353 {\n  health " + serviceName + ":8080\n}\n"
@@ -94,7 +99,7 @@ func (d *coreDNS) lookupPod(node string) *corev1.Pod {
 	pod.Spec.Volumes = []corev1.Volume{{Name: volume, DownwardAPI: &corev1.DownwardAPIVolumeSource{Items: []corev1.DownwardAPIVolumeFile{file}}}}
 
 	pod.Spec.Containers = []corev1.Container{{
-		Name: "lookup", Image: d.container.Image, ImagePullPolicy: corev1.PullIfNotPresent, SecurityContext: d.container.SecurityContext,
+		Name: lookupContainer, Image: d.container.Image, ImagePullPolicy: corev1.PullIfNotPresent, SecurityContext: d.container.SecurityContext,
 		Command: d.container.Command, Args: []string{"-conf", "/etc/coredns/Corefile"},
 		VolumeMounts:             []corev1.VolumeMount{{Name: volume, MountPath: "/etc/coredns", ReadOnly: true}},
 		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
@@ -127,22 +132,22 @@ func lookUp(ctx context.Context, client typed.Client, dns *coreDNS, node string)
 		}
 	}
 
-	if endedContainer(pod) != nil || pod.Status.Phase == corev1.PodFailed {
+	if containerState(pod).Terminated != nil || pod.Status.Phase == corev1.PodFailed {
 		err = probepod.Delete(ctx, client, pod.Name)
 	}
 	return result, err
 }
 
-func endedContainer(pod *corev1.Pod) *corev1.ContainerStateTerminated {
-	if len(pod.Status.ContainerStatuses) == 0 {
-		return nil
-	}
-	return pod.Status.ContainerStatuses[0].State.Terminated
+// containerState returns the state of a lookup's container. A webhook may have added others.
+func containerState(pod *corev1.Pod) corev1.ContainerState {
+	status, _ := lists.Find(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == lookupContainer })
+	return status.State
 }
 
 // readResult returns what the status of a lookup's pod says.
 func readResult(pod *corev1.Pod) lookup {
-	if ended := endedContainer(pod); ended != nil {
+	state := containerState(pod)
+	if ended := state.Terminated; ended != nil {
 		if bindError.MatchString(ended.Message) {
 			return lookup{outcome: resolved}
 		}
@@ -152,18 +157,15 @@ func readResult(pod *corev1.Pod) lookup {
 		return lookup{cannotRun, "the test pod has failed: " + humanize.Line(cmp.Or(strings.TrimSpace(ended.Message), ended.Reason))}
 	}
 
-	if pod.Status.Phase == corev1.PodFailed {
-		isFull := strings.HasPrefix(pod.Status.Reason, "OutOf")
-		if isFull {
-			return lookup{noRoom, describe(pod)}
-		}
-		return lookup{cannotRun, describe(pod)}
-	}
+	isRejected := pod.Status.Phase == corev1.PodFailed
+	cannotStart := state.Waiting != nil && state.Waiting.Reason != "ContainerCreating" && state.Waiting.Reason != "PodInitializing"
+	doesNotEnd := state.Running != nil && time.Since(state.Running.StartedAt.Time) > longestLookup
 
-	for _, c := range pod.Status.ContainerStatuses {
-		if waiting := c.State.Waiting; waiting != nil && waiting.Reason != "ContainerCreating" {
-			return lookup{cannotRun, describe(pod)}
-		}
+	switch {
+	case isRejected && strings.HasPrefix(pod.Status.Reason, "OutOf"):
+		return lookup{noRoom, describe(pod)}
+	case isRejected, cannotStart, doesNotEnd:
+		return lookup{cannotRun, describe(pod)}
 	}
 	return lookup{noResultYet, describe(pod)}
 }

@@ -65,7 +65,7 @@ func (c *nameChecker) amend(ctx context.Context, _ step.Snapshot, _ plan.Planned
 		return nil
 	}
 	if c.exempt == nil {
-		c.exempt = testedEarlier(*s)
+		c.exempt = testedEarlier(*s, 1) // a canary that has failed may have replaced its group's only worker
 	}
 
 	for _, g := range s.Groups {

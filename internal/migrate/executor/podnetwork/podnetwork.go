@@ -87,7 +87,7 @@ func (c *checker) amend(ctx context.Context, w step.Snapshot, _ plan.Planned, s 
 		return nil
 	}
 	if c.exempt == nil {
-		c.exempt = testedEarlier(*s)
+		c.exempt = testedEarlier(*s, 0)
 	}
 	var pending []untested
 	for _, g := range s.Groups {
@@ -114,8 +114,8 @@ func isNewNode(i roll.Instance) bool { return !i.Outdated && !i.Stopped && i.Nod
 func isWorkingNewNode(i roll.Instance) bool { return isNewNode(i) && i.Node.Problem == "" }
 
 // testedEarlier returns the up-to-date workers that a roll finds when it begins, apart from the newest: a process that has stopped may
-// not have tested one in each group, or one for each instance that it had detached.
-func testedEarlier(s roll.Snapshot) map[string]bool {
+// not have tested one in each group, or one for each instance that it had detached. It leaves out minDoubtful of each group in any case.
+func testedEarlier(s roll.Snapshot, minDoubtful int) map[string]bool {
 	tested := map[string]bool{}
 	for _, g := range s.Groups {
 		current := slices.DeleteFunc(slices.Clone(g.Instances), func(i roll.Instance) bool { return !isWorkingNewNode(i) })
@@ -129,7 +129,8 @@ func testedEarlier(s roll.Snapshot) map[string]bool {
 				detached++
 			}
 		}
-		doubtful := min(max(detached, 1), outdated, len(current))
+		interrupted := min(max(detached, 1), outdated)
+		doubtful := min(max(interrupted, minDoubtful), len(current))
 		for _, i := range current[doubtful:] {
 			tested[i.ID] = true
 		}

@@ -2,7 +2,27 @@
 
 package etcdmanager
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
+
+func TestIsBackupDue(t *testing.T) {
+	now := time.Now()
+	for name, tt := range map[string]struct {
+		leader        leader
+		healthy, want bool
+	}{
+		"a new leader":         {leader{}, true, true},
+		"no member is healthy": {leader{}, false, false},
+		"within the default":   {leader{backedUp: now.Add(-14 * time.Minute)}, true, false},
+		"after the flag's":     {leader{flags: flags{"backup-interval": "30s"}, backedUp: now.Add(-time.Minute)}, true, true},
+	} {
+		if got, err := tt.leader.isBackupDue(map[string]status{"a": {Healthy: tt.healthy}}, now); got != tt.want || err != nil {
+			t.Errorf("%s: got %t, %v", name, got, err)
+		}
+	}
+}
 
 func TestNextToRestart(t *testing.T) {
 	const wanted = "3.6.12"
