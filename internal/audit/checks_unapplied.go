@@ -145,8 +145,19 @@ func (in Input) applyOrRevertAdvice(want, applied string) string {
 		return fmt.Sprintf("apply it first, with %s and Terraform, the control plane before the workers; or %s", in.describeLastKopsVersion(), revert)
 	case !kops.Release(last[1]).Has(kops.ReconcileCommand):
 		apply = shell.Chain(in.update(), in.rollingUpdate())
+	case in.reconcilePrunesNodePools():
+		fixed := kops.Release(last[1]).LatestVersion()
+		apply = shell.Chain(in.Manifest.Spec.ReconcileCommands(in.Shell().WithKops(shell.KopsOfVersion(fixed)))...)
+		return fmt.Sprintf("apply it first, with kOps %s, since %s would delete Karpenter's NodePools: %s; or %s", fixed, in.LastKopsVersion(), apply, revert)
 	}
 	return fmt.Sprintf("apply it first, with %s: %s; or %s", in.describeLastKopsVersion(), apply, revert)
+}
+
+// reconcilePrunesNodePools reports whether the cluster's kOps would delete Karpenter's objects when it updates only the control plane, as
+// kops reconcile does first. Karpenter then terminates all their nodes.
+func (in Input) reconcilePrunesNodePools() bool {
+	usesKarpenter := slices.ContainsFunc(in.Spec.Groups, func(g cluster.Group) bool { return g.Karpenter })
+	return usesKarpenter && kops.PatchOf(in.LastKopsVersion()).Has(kops.PrunesKarpenterObjects)
 }
 
 func (in Input) describeLastKopsVersion() string {

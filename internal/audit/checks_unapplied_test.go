@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -85,6 +86,26 @@ func TestPendingKubernetesVersionBlocks(t *testing.T) {
 	}
 	if r := Run(withUnappliedEdits(t, "none-1.36", "1.34.2", "1.35.1"), nil); slices.ContainsFunc(r.UnacceptedFindings(Low), func(f Finding) bool { return f.ID == "MU704" }) || !slices.Contains(ids(r), "MU705") {
 		t.Errorf("a cluster that has migrated: %v", ids(r))
+	}
+}
+
+func TestAPendingVersionIsNotAppliedByAKopsThatDeletesNodePools(t *testing.T) {
+	const prunes = "1.36.2"
+	latest := kops.MigrationRelease.LatestVersion()
+	for _, tt := range []struct {
+		last      string
+		karpenter bool
+		want      string
+	}{
+		{prunes, true, "would delete Karpenter's NodePools: kops-" + latest + " reconcile cluster"},
+		{prunes, false, "with kOps " + prunes + ": kops reconcile cluster"}, // another patch has other add-ons
+		{latest, true, "with kOps " + latest + ": kops reconcile cluster"},
+		{"1.35.1", true, "with kOps 1.35.1: kops reconcile cluster"},
+	} {
+		in := Input{Version: tt.last, Spec: &cluster.Cluster{Name: name, Groups: []cluster.Group{{Karpenter: tt.karpenter}}}}
+		if got := in.applyOrRevertAdvice("1.35.0", "1.34.2"); !strings.Contains(got, tt.want) {
+			t.Errorf("%+v: the advice is %q", tt, got)
+		}
 	}
 }
 
