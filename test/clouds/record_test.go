@@ -19,7 +19,7 @@ func TestRecord(t *testing.T) {
 			if cloud == cluster.Azure { // there is no plan until the control plane runs kOps 1.36
 				c.upgradeAsPrinted()
 			}
-			file := filepath.Join(fixture.Path("test/previews/testdata"), string(cloud)+previews.Extension)
+			file := previews.FileFor(t, string(cloud), filepath.Join(fixture.Env(t, "KOPS_BINARIES"), kops136))
 			if out, err := c.command("recordpreviews", "-kops", kops136, "-old-kops", c.oldKops, file).CombinedOutput(); err != nil {
 				t.Fatalf("%v\n%s", err, out)
 			}

@@ -16,7 +16,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	iamtypes "github.com/aws/aws-sdk-go-v2/service/iam/types"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/test/previews"
@@ -33,12 +35,14 @@ type untouched struct {
 	laterEdit func(spec object, groups []object) []object
 	// secret is the type of a secret that kOps needs before the first update; usually empty.
 	secret string
+	// hybridBy returns the kOps 1.36 that has made the cluster hybrid; nil if kOps 1.35 has last updated it.
+	hybridBy func(*account) *kopsbin.Kops
 }
 
 // TestRecord writes the recordings of test/previews for AWS.
 func TestRecord(t *testing.T) {
 	emulator := startEmulator(t)
-	all := slices.Concat(clustersWithLastingDifferences(), clustersOfOperators())
+	all := slices.Concat(ordinaryClusters(), clustersWithLastingDifferences(), clustersOfOperators())
 	for _, v := range variants() {
 		if v.of == "" {
 			v.of = v.name
@@ -49,10 +53,11 @@ func TestRecord(t *testing.T) {
 	for _, u := range all {
 		t.Run(u.name, func(t *testing.T) {
 			a := emptyAccount(t, emulator, u.release())
-			u.build(a)
+			old := u.lastKops(a)
+			u.build(a, old)
 			cmd := exec.CommandContext(t.Context(), filepath.Join(fixture.Env(t, "MUSTER_BIN"), "recordpreviews"),
-				"-kops", a.kopsAfter.Path, "-old-kops", a.kops135.Path, "-refusal", u.refusal,
-				filepath.Join(fixture.Path("test/previews/testdata"), u.name+previews.Extension))
+				"-kops", a.kopsAfter.Path, "-old-kops", old.Path, "-refusal", u.refusal,
+				previews.FileFor(t, u.name, a.kopsAfter.Path))
 			cmd.Env = append(os.Environ(), "KOPS_STATE_STORE="+a.kops135.State, "KOPS_CLUSTER_NAME="+a.cluster)
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Fatalf("%v\n%s", err, out)
@@ -61,8 +66,16 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-// build has kOps 1.35 create the cluster.
-func (u untouched) build(a *account) {
+// lastKops returns the kOps that last updates the cluster.
+func (u untouched) lastKops(a *account) *kopsbin.Kops {
+	if u.hybridBy == nil {
+		return a.kops135
+	}
+	return u.hybridBy(a)
+}
+
+// build has kOps 1.35 create the cluster. last makes its last update.
+func (u untouched) build(a *account, last *kopsbin.Kops) {
 	var replacements []string
 	if u.prepare != nil {
 		replacements = u.prepare(a)
@@ -77,6 +90,9 @@ func (u untouched) build(a *account) {
 		a.run(a.kops135, "replace", "--filename", a.writeFile("cluster.yaml", manifest))
 		a.update(a.kops135, plan.Update{})
 	}
+	if last != a.kops135 {
+		a.update(last, plan.Update{})
+	}
 }
 
 func (u untouched) readManifest(t *testing.T, replacements []string) (name string, manifest []byte) {
@@ -89,6 +105,33 @@ func (u untouched) readManifest(t *testing.T, replacements []string) (name strin
 		name = decode(t, manifest)[0]["metadata"].(object)["name"].(string)
 	}
 	return name, []byte(strings.NewReplacer(replacements...).Replace(string(manifest)))
+}
+
+// ordinaryClusters returns the clusters that are recorded with every tested patch of kOps.
+func ordinaryClusters() []untouched {
+	const file = "default.yaml"
+	replace := func(old, new string) func(*account) []string {
+		return func(*account) []string { return []string{old, new} }
+	}
+
+	return []untouched{
+		{name: "ordinary-default", file: file},
+		{name: "ordinary-calico", file: file, prepare: replace("cilium:\n      enableNodePort: true", "calico: {}")},
+		{name: "ordinary-classic", file: file, prepare: replace("class: Network", "class: Classic")},
+		{name: "ordinary-hybrid", file: file, hybridBy: func(a *account) *kopsbin.Kops { return a.kopsAfter }},
+		{name: "ordinary-hybrid-of-pinned-patch", file: file, hybridBy: pinnedKops},
+	}
+}
+
+// pinnedKops returns the kOps 1.36 that make has built, and skips the test if that also migrates.
+func pinnedKops(a *account) *kopsbin.Kops {
+	path := filepath.Join(fixture.Env(a.T, "MUSTER_BIN"), "kops-"+kops.MigrationRelease.String())
+	k, err := kopsbin.FindRelease(a.Context(), path, a.kopsAfter.State, kops.MigrationRelease)
+	must(a.T, err)
+	if k.Version == a.kopsAfter.Version {
+		a.Skip("without KOPS_PATCH, this is the cluster ordinary-hybrid")
+	}
+	return k
 }
 
 // clustersOfOperators returns clusters with the features that operators use, as their public manifests and reports show.

@@ -4,6 +4,7 @@
 //	zcat test/previews/testdata/gce.json.gz | jq -j '.paragraphs[.calls[0].output[]]'
 //
 // `make previews` records them again, as root. The files record_test.go of test/order and test/clouds list the clusters.
+// With KOPS_PATCH, the recordings go into a folder of testdata that is named after that patch.
 package previews
 
 import (

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud/open"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
@@ -25,12 +26,14 @@ var aboutAChange = []string{"MU750", "MU751", "MU753"}
 func recordedFiles(t *testing.T) []string {
 	files, err := filepath.Glob("testdata/*" + Extension)
 	must(t, err)
-	return files
+	ofOtherPatches, err := filepath.Glob("testdata/*/*" + Extension)
+	must(t, err)
+	return append(files, ofOtherPatches...)
 }
 
 func TestUntouchedClustersGetNoFindingAboutAChange(t *testing.T) {
 	for _, file := range recordedFiles(t) {
-		t.Run(strings.TrimSuffix(filepath.Base(file), Extension), func(t *testing.T) {
+		t.Run(strings.TrimSuffix(strings.TrimPrefix(filepath.ToSlash(file), "testdata/"), Extension), func(t *testing.T) {
 			t.Parallel()
 			// In the bubble, Muster does not wait before it repeats a preview in which kOps could not look up a digest.
 			synctest.Test(t, func(t *testing.T) { wantNoFindingAboutAChange(t, file) })
@@ -79,6 +82,27 @@ func TestTheRecordingsHaveManyClustersAndEveryCloud(t *testing.T) {
 	for _, cloud := range open.GossipClouds() {
 		if !slices.Contains(accepted, cloud) {
 			t.Errorf("no cluster on %s is recorded", cloud)
+		}
+	}
+}
+
+func TestTheOrdinaryClustersAreRecordedWithEveryTestedPatch(t *testing.T) {
+	t.Parallel()
+	recorded := map[string][]string{} // clusters, by the version that migrates them
+	for _, file := range recordedFiles(t) {
+		if name, isOrdinary := strings.CutPrefix(filepath.Base(file), "ordinary-"); isOrdinary {
+			r, err := Read(file)
+			must(t, err)
+			recorded[r.Kops] = append(recorded[r.Kops], strings.TrimSuffix(name, Extension))
+		}
+	}
+
+	latest := kops.MigrationRelease.LatestVersion()
+	for _, version := range append(kops.MigrationRelease.VersionsBefore(latest), latest) {
+		for _, name := range []string{"default", "calico", "classic", "hybrid"} {
+			if kops.IsTested(version) && !slices.Contains(recorded[version], name) {
+				t.Errorf("ordinary-%s is not recorded with kOps %s; run make previews RUN=ordinary with that patch", name, version)
+			}
 		}
 	}
 }
