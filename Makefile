@@ -40,7 +40,7 @@ lint: ## run gofmt and golangci-lint, which includes go vet
 	cd test/browser && go vet ./...
 
 lint-scripts: ## run shellcheck, pyflakes3 and actionlint
-	shellcheck .ci/run .ci/install tools/fuzz $$(git ls-files '*.sh' ':!*/testdata/boothook-*') # those are as earlier releases wrote them
+	shellcheck .ci/run .ci/install tools/fuzz tools/link-kops $$(git ls-files '*.sh' ':!*/testdata/boothook-*') # those are as earlier releases wrote them
 	pyflakes3 $$(git ls-files '*.py' ':!*/aging.py' ':!*/emulator.py' ':!*/etcdmanager.py') # those run appended to truths.py
 	$(ACTIONLINT)
 

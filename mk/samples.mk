@@ -36,6 +36,7 @@ aged-sample: build moto old-kops bin/kops-1.35 | kops-sources ## regenerate the 
 previews: build kubernetes kops moto $(if $(RUN),$(if $(findstring direct,$(RUN)),bin/kops-1.37),bin/kops-1.37) | kops-sources
 previews: ## record again what the real kOps prints for untouched clusters; RUN=PATTERN selects clusters (root)
 	go build -o bin/ ./test/previews/recordpreviews
+	@$(LINKKOPS)
 	$(PROGRAMS) MUSTER_BIN=$(CURDIR)/bin go test -vet=off -count=1 -v -timeout 4h -tags kops,full,record -run '^TestRecord$$/($(RUN))' ./test/clouds ./test/order
 
 .PHONY: moto samples aged-sample previews

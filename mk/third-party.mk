@@ -20,7 +20,7 @@ bin/kubelet: bin/_kubernetes-$(K8SVERSION)
 bin/_kubernetes-v%:
 	@$(call conda,$@,--no-deps --copy kubernetes-server=$* kubernetes-node=$*)
 
-# The version that kOps 1.36 runs.
+# The version that the pinned kOps 1.36 runs.
 bin/etcd: bin/e2e/etcd-v3.6.12
 	ln -f $< $@
 
@@ -70,12 +70,13 @@ bin/optimized/protokube: test/cluster/kops-1.35/go.mod
 bin/e2e/etcd-v%: test/cluster/etcd-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ tool
 
-# kOps 1.36 asks for this version. A cluster of kOps 1.35 keeps running 3.5.30, so that stands in for it.
-bin/e2e/etcd-v3.5.31: bin/e2e/etcd-v3.5.30
+# The patches of kOps 1.36 ask for these versions. A cluster of kOps 1.35 keeps running 3.5.30, so that stands in for them.
+ETCD35 := bin/e2e/etcd-v3.5.31 bin/e2e/etcd-v3.5.35
+$(ETCD35): bin/e2e/etcd-v3.5.30
 	ln -f $< $@
 
 # The oldest Kubernetes that can be migrated, and what kOps runs with it.
-OLDEST := bin/e2e/_kubernetes-1.31 bin/e2e/etcd-v3.5.30 bin/e2e/etcd-v3.5.31 bin/e2e/containerd-1.7/containerd
+OLDEST := bin/e2e/_kubernetes-1.31 bin/e2e/etcd-v3.5.30 $(ETCD35) bin/e2e/containerd-1.7/containerd
 bin/e2e/_kubernetes-1.31: bin/_kubernetes-v1.31.4
 	mkdir -p $@ && ln -f $(KUBERNETES:%=$</bin/%) $@/ && touch $@
 
@@ -121,7 +122,7 @@ NIGHTLY := inCI|forRelease|atNight
 SCHEDULES := $(if $(E2E),.*,$(if $(FULL),$(NIGHTLY),inCI))
 # selected returns those of the selected scenarios whose lines match grep's arguments.
 selected = $(shell grep -E '^[[:space:]][{]"[^"]+", ($(SCHEDULES)),' test/e2e/scenarios_test.go | grep $1 | cut -d '"' -f 2 | grep -E -e '$(E2E)')
-E2EPROGRAMS = kops kops-programs bin/e2e/etcd-v3.6.11 bin/e2e/etcd-v3.6.12 \
+E2EPROGRAMS = kops kops-programs bin/e2e/etcd-v3.6.11 bin/e2e/etcd-v3.6.12 $(if $(KOPS_PATCH),bin/e2e/etcd-v3.6.16) \
   bin/e2e/containerd-2.2/containerd bin/e2e/coredns bin/e2e/cloud-controller-manager-1.34 \
   $(if $(call selected,-w aged),bin/e2e/cloud-controller-manager-1.36) $(if $(call selected,Kubernetes131),$(OLDEST)) \
   $(if $(call selected,-vw light),bin/e2e/_cilium/bpf bin/e2e/_clang) $(if $(call selected,Terraform),opentofu) \

@@ -9,9 +9,13 @@ in = $(filter $1 all,$(or $(IN),all))
 in-full = $(and $(FULL),$(call in,$1))
 # FIGURES keeps the lines that tests print, and drops those in which go test -v names each test.
 FIGURES := grep --line-buffered -vE '^=== |^ *--- PASS'
+# KOPS_PATCH=DIRECTORY has another patch of kOps, in the layout of bin/. Tests then find kOps in a folder of links, where those files take
+# the place of the pinned ones. LINKKOPS makes that folder, once the target's prerequisites are in bin/.
+KOPSDIR := $(CURDIR)/bin$(if $(KOPS_PATCH),/_kops-patch)
+LINKKOPS = $(if $(KOPS_PATCH),tools/link-kops bin '$(KOPS_PATCH)' $(KOPSDIR))
 # Where tests find other projects' programs.
 PROGRAMS = ETCD=$(CURDIR)/bin/etcd KUBE_APISERVER=$(CURDIR)/bin/kube-apiserver KUBE_CONTROLLER_MANAGER=$(CURDIR)/bin/kube-controller-manager \
-  KOPS_BINARIES=$(CURDIR)/bin KOPS_CHANNEL=$$(cd test/cluster/kops-1.36 && go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable \
+  KOPS_BINARIES=$(KOPSDIR) KOPS_CHANNEL=$$(cd test/cluster/kops-1.36 && go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable \
   CHANNELS=$(CURDIR)/bin/e2e/kops-1.35/channels GORELEASER=$(if $(findstring /,$(GORELEASER)),$(abspath $(GORELEASER)),$(GORELEASER))
 # One seed decides the order of tests, the cases of properties, and random faults, so that a commit always gets the same verdict.
 export TEST_SEED ?= 1
@@ -50,11 +54,13 @@ engine-race: kops-sources $(if $(FULL),moto)
 test-kops: build kubernetes kops samples $(if $(call in-full,test/terraform),opentofu) $(if $(call in-full,test/upgrade test/order),bin/kops-1.37)
 test-kops: $(if $(call in-full,test/cluster),$(CLIENTS) $(if $(if $(RUN),$(findstring UpgradePath,$(RUN)),all),old-kops opentofu))
 test-kops: #> the real kOps, API server and OpenTofu on emulated clouds, with fake nodes (root)
+	@$(LINKKOPS)
 	$(PROGRAMS) $(TIER) -tag kops $(FOLDERS) -- -timeout 4h | $(FIGURES)
 
 # One package at a time, since many of these tests measure time.
 test-binaries: build $(if $(call in,test/lab test/protokube test/manual),samples) $(if $(FULL)$(call in,test/peers),kubernetes kops-programs)
 test-binaries: #> Muster's binaries in labs, under systemd, among real protokubes and in packages (root)
+	@$(LINKKOPS)
 	$(if $(call in-full,packaging),$(MAKE) packages VERSION=1.2.3)
 	$(if $(filter-out test/browser,$(or $(IN),all)),$(PROGRAMS) $(TIER) -tag binaries $(filter-out ./test/browser,$(FOLDERS)) -- -p 1 -timeout 4h | $(FIGURES))
 	$(if $(call in-full,test/browser),cd test/browser && go test -count=1 -timeout 15m ./...)
@@ -62,12 +68,14 @@ test-binaries: #> Muster's binaries in labs, under systemd, among real protokube
 # Nodes run the test binary, so it stays below bin/.
 test-e2e: build moto e2e-programs #> real nodes on emulated clouds; E2E=PATTERN selects scenarios (root)
 	@go test -c -vet=off -tags e2e -o bin/e2e/ ./test/e2e
-	@go run ./test/suite $(SUITEFLAGS) scenarios $(call selected,.)
+	@$(LINKKOPS)
+	@KOPS_BINARIES=$(KOPSDIR) go run ./test/suite $(SUITEFLAGS) scenarios $(call selected,.)
 
 # With ROWS, the selected rows run even if they have passed. See go doc ./test/matrix.
 matrix: build kubernetes kops bin/kops-1.37 moto opentofu | kops-sources
 matrix: ## run the rows of the matrix that have not passed on this product code; ROWS=PATTERN selects rows (root)
 	@go test -c -vet=off -tags kops,full,matrix -o bin/matrix/ ./test/cluster ./test/clouds
+	@$(LINKKOPS)
 	@$(PROGRAMS) go run ./test/suite $(if $(ROWS),matrix '$(ROWS)',-release matrix)
 
 # One cluster runs at a time, since two would break the limits on latency. See go doc ./test/suite.
@@ -79,6 +87,7 @@ commit-results: ## commit the results of both, and have README install that comm
 
 bench: build $(if $(call in,test/bench),moto) $(if $(call in,test/cluster),moto kubernetes kops bin/muster-1bef375 bin/muster-a9bfe0d)
 bench: $(if $(call in,test/peers),kubernetes kops-programs bin/optimized/protokube) #> the benchmarks of each figures.md (root, a quiet machine)
+	@$(LINKKOPS)
 	$(if $(filter-out test/e2e,$(or $(IN),all)),$(PROGRAMS) $(TIER) -full -v -tag bench $(filter-out ./test/e2e,$(FOLDERS)) -- -p 1 -parallel 3 -timeout 1h | $(FIGURES))
 	$(if $(RUN),,$(if $(call in,test/e2e),$(MAKE) test-e2e SCHEDULES=inBench))
 

@@ -19,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
@@ -269,10 +270,13 @@ func (d desk) serveKopsReleases() string {
 	program, err := os.ReadFile(muster)
 	d.must(err)
 	mux := http.NewServeMux()
-	for _, path := range []string{kops135, kops136} {
+	versionOf := func(path string) string { return strings.TrimSpace(d.output(path, "version", "--short")) }
+	served := map[string]string{versionOf(kops135): kops135, versionOf(kops136): kops136}
+	served[kops.MigrationRelease.LatestVersion()] = kops136 // Muster downloads this patch, for which the one at hand stands in
+	for version, path := range served {
 		data, err := os.ReadFile(path)
 		d.must(err)
-		version, system := strings.TrimSpace(d.output(path, "version", "--short")), "linux-"+runtime.GOARCH
+		system := "linux-" + runtime.GOARCH
 		released := regexp.MustCompile(regexp.QuoteMeta(version+" "+system) + ` [0-9a-f]{64}`).Find(program)
 		if released == nil {
 			d.Fatalf("Muster has no checksum of kOps %s", version)

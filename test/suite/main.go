@@ -8,12 +8,13 @@
 //	suite pages                           write the results into the pages that report them
 //
 // Each result is recorded as it comes, in results.tsv of package tested and in the pages. The table says when each test last passed, on
-// which commit and product code, how long it took, and which cluster it migrated. The product code is what the released programs are
+// which commit and product code, how long it took, which cluster it migrated, and with which patch of kOps.
+// The product code is what the released programs are
 // built from, except that table and its stamp. So a change to tests, docs or results leaves its digest the same. A run is not recorded if the product
 // code differs from that of the commit. Each run's output is kept in bin/logs.
 //
-// With -release, the command refuses product code that is not committed, and skips the tests that have passed on the same product code
-// and have not failed since.
+// With -release, the command refuses product code that is not committed, and skips the tests that have passed on the same product code,
+// with the same patch of kOps or a later one, and have not failed since.
 //
 // With partial, commit also accepts tests that have passed on other product code. README then says that they were not repeated.
 //

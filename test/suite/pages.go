@@ -104,10 +104,15 @@ func summarize(s sources) string {
 		humanize.Count(len(distinct(results, isRow, func(r tested.Result) string { return r.Cluster.Cloud })), "emulated cloud"))
 }
 
+const patchHeading = "Last pass with kOps"
+
+// patchOf returns a test's cell in the column [patchHeading].
+func (s sources) patchOf(test string) string { return cmp.Or(s.results.Find(test).Kops, "-") }
+
 func tabulateMatrix(s sources) string {
-	t := newTable("Cluster", "Control-plane nodes", "kOps", "Result")
+	t := newTable("Cluster", "Control-plane nodes", "kOps", "Result", patchHeading)
 	for _, r := range slices.SortedFunc(slices.Values(matrix.Rows), compareRows) {
-		t.add(describeRow(r), strconv.Itoa(r.ControlPlaneNodes), r.FirstKops+" to "+r.LastKops, s.describeResult(r.Name))
+		t.add(describeRow(r), strconv.Itoa(r.ControlPlaneNodes), r.FirstKops+" to "+r.LastKops, s.describeResult(r.Name), s.patchOf(r.Name))
 	}
 	return t.String()
 }
@@ -125,17 +130,17 @@ func describeRow(r matrix.Row) string {
 }
 
 func tabulateReleaseSuite(s sources) string {
-	t := newTable("What happens", "Result")
+	t := newTable("What happens", "Result", patchHeading)
 	for _, scenario := range e2e.ReleaseSuite {
-		t.add(scenario.Description, s.describeResult(scenario.Name))
+		t.add(scenario.Description, s.describeResult(scenario.Name), s.patchOf(scenario.Name))
 	}
 	return t.String()
 }
 
 func tabulateOtherScenarios(s sources) string {
-	t := newTable("What happens", "Result")
+	t := newTable("What happens", "Result", patchHeading)
 	for _, scenario := range e2e.OutsideTheSuite {
-		t.add(scenario.Description, describeLatest(s.results.Find(scenario.Name)))
+		t.add(scenario.Description, describeLatest(s.results.Find(scenario.Name)), s.patchOf(scenario.Name))
 	}
 	return t.String()
 }

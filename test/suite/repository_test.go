@@ -31,7 +31,9 @@ type repository struct{ *testing.T }
 func newRepository(t *testing.T) repository {
 	t.Chdir(t.TempDir())
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+	t.Setenv("KOPS_BINARIES", "")
 	r := repository{t}
+	r.installKops("1.36.0")
 	for name, text := range map[string]string{
 		"go.mod":               "module example\n\ngo 1.26\n",
 		"go.sum":               "",
@@ -85,6 +87,11 @@ func (r repository) write(name, text string) {
 	r.Helper()
 	r.must(os.MkdirAll(filepath.Dir(name), 0o755))
 	r.must(os.WriteFile(name, []byte(text), 0o755))
+}
+
+// installKops makes bin/kops-1.36 report a version.
+func (r repository) installKops(version string) {
+	r.write("bin/kops-1.36", "#!/bin/sh\necho "+version+"\n")
 }
 
 // read returns "" for a file that does not exist.

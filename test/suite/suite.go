@@ -46,7 +46,7 @@ func (s suite) run(ctx context.Context, tests []test, atOnce int) (passed bool, 
 	}
 	tests = slices.DeleteFunc(slices.Clone(tests), func(t test) bool {
 		r := known.Find(t.name)
-		skip := s.release && isProven(r, b.product)
+		skip := s.release && isProven(r, b.product) && hasPassedWithThisKops(ctx, r)
 		if skip {
 			fmt.Fprintf(s.out, "suite: %s has already passed on this product code, at %s in %s\n", t.name, r.Commit, r.Duration)
 		}
@@ -131,12 +131,17 @@ func (b build) record(ctx context.Context, o outcome) error {
 	if err := b.checkUnchanged(ctx); err != nil {
 		return err
 	}
+	version, err := migratingKops(ctx, o.cluster)
+	if err != nil {
+		return err
+	}
+
 	today := time.Now().UTC().Format(time.DateOnly)
 	return updateResult(o.name, func(r *tested.Result) {
 		if o.passed {
-			*r = tested.Result{Test: o.name, Passed: today, Commit: b.commit, Product: b.product, Duration: o.took.String(), Cluster: o.cluster}
+			*r = tested.Result{Test: o.name, Passed: today, Commit: b.commit, Product: b.product, Duration: o.took.String(), Kops: version, Cluster: o.cluster}
 		} else {
-			r.FailedSince = today + " " + b.commit
+			r.FailedSince = today + " " + b.commit + " with kOps " + version
 			r.Cluster = cmp.Or(r.Cluster, o.cluster) // so that a cluster like it is told of the failure
 		}
 		r.Nodes = o.nodes

@@ -64,6 +64,21 @@ func TestAReleaseRunsOnlyWhatHasNotPassedOnItsProductCode(t *testing.T) {
 	r.wantRun(release, "c-1.37 b a", true, "c-1.37 b a")
 }
 
+func TestAResultNamesItsPatchOfKopsAndProvesNothingOfALaterOne(t *testing.T) {
+	r, release := newRepository(t), suite{release: true}
+	for _, step := range []struct{ kops, wantRan, wantRecorded string }{
+		{"1.36.0", "a", "1.36.0"},
+		{"1.36.1", "a", "1.36.1"},
+		{"1.36.0", "", "1.36.1"},
+	} {
+		r.installKops(step.kops)
+		r.wantRun(release, "a", true, step.wantRan)
+		if got := r.result("a").Kops; got != step.wantRecorded {
+			t.Errorf("after a suite with kOps %s, the table has %s; want %s", step.kops, got, step.wantRecorded)
+		}
+	}
+}
+
 func TestEachResultIsWrittenBeforeTheNextScenarioBegins(t *testing.T) {
 	r := newRepository(t)
 	r.write("bin/b.sh", "cp "+resultsFile+" bin/seen")
@@ -83,7 +98,7 @@ func TestAFailureKeepsTheLastPassAndItsLogAndIsRunAgain(t *testing.T) {
 			t.Errorf("after %q the output is:\n%s", script, out)
 		}
 	}
-	if got := r.result("a"); got.Commit != pass.Commit || !strings.HasSuffix(got.FailedSince, " "+commit) {
+	if got := r.result("a"); got.Commit != pass.Commit || !strings.HasSuffix(got.FailedSince, " "+commit+" with kOps 1.36.0") {
 		t.Errorf("the row is %v", got)
 	}
 	if logs, _ := filepath.Glob(logDir + "/a-*.log"); len(logs) != 4 || !strings.Contains(r.read(logs[0]), "the output of a") {

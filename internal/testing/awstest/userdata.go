@@ -10,7 +10,7 @@ import (
 type UserData struct {
 	Cluster string
 	State   string // path of the cluster's state store; empty: state/CLUSTER
-	Release string // of kOps, such as 1.36.2
+	Release string // of kOps, with its patch
 	Group   string
 	Role    string // as kOps spells it
 	// Addresses are those of the configuration server. With none, ByName uses its name; otherwise the state store is read.

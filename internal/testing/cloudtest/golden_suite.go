@@ -9,13 +9,14 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // Recognise checks that a provider recognises a cluster as kOps rendered it: who the control plane is, which groups there
 // are and what they are for, both ports of the load balancer, and the roles that are bound. It returns the observation.
 func (g Golden) Recognise(t *testing.T, connect func(t testing.TB, url string) cloud.Provider) *cloud.Observation {
 	t.Helper()
-	srv := httptest.NewServer(g.Build(t, "1.36.2"))
+	srv := httptest.NewServer(g.Build(t, fixture.KopsSource(t, "1.36").Version))
 	defer srv.Close()
 	p := connect(t, srv.URL)
 	seeds, err := p.Seeds(t.Context())

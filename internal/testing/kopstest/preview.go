@@ -13,7 +13,7 @@ import (
 )
 
 // preview is `kops update cluster` without --yes, of the spec in the given state store or else in k.Store. The text is that of
-// kOps 1.36.2, reduced to the launch templates' user-data. It lists none if this version was the last to update the cluster,
+// kOps [Version], reduced to the launch templates' user-data. It lists none if this version was the last to update the cluster,
 // unless a copy of the spec has DNS mode None.
 func (k Kops) preview(ctx context.Context, state, name, roles string, out io.Writer) (err error) {
 	last, lastErr := k.Store.Get(ctx, store.Paths(name).KopsVersion())
@@ -81,7 +81,7 @@ func (k Kops) previewSizes(ctx context.Context, spec *cluster.Cluster) (string, 
 	return text.String(), nil
 }
 
-// validate has one refusal of kOps 1.36.2: encryption without its secret, which the fake never has.
+// validate has one refusal of kOps [Version]: encryption without its secret, which the fake never has.
 func validate(manifest []byte) error {
 	spec, err := cluster.ParseKopsSpec(manifest)
 	if err == nil && spec.Cluster.At("encryptionConfig").IsTrue() {

@@ -28,7 +28,9 @@ type Result struct {
 	Test string
 	// The date, the commit, the digest of the product code and the duration of the last pass.
 	Passed, Commit, Product, Duration string
-	// FailedSince has the date and the commit of the latest failure after that pass.
+	// Kops is the version of kOps that has migrated in that pass, with its patch.
+	Kops string
+	// FailedSince has the date, the commit and the version of kOps of the latest failure after that pass.
 	FailedSince string
 	// Nodes is [FakeNodes] or [RealNodes].
 	Nodes string
@@ -39,7 +41,7 @@ type Result struct {
 // IsPassing reports whether the test's latest run has passed.
 func (r Result) IsPassing() bool { return r.Passed != "" && r.FailedSince == "" }
 
-const header = "test\tlast pass\tcommit\tproduct code\tduration\tfailed since\tnodes\t" +
+const header = "test\tlast pass\tcommit\tproduct code\tduration\tkOps\tfailed since\tnodes\t" +
 	"cloud\texecutor\tcommands\tfirst kOps\tlast kOps\tKubernetes\tcontrol-plane nodes\tworkers\tat once\tKarpenter\tnetworking\tload balancer\tboothook\tsteps"
 
 // noValue stands for an empty field in the table.
@@ -49,7 +51,7 @@ const noValue = "-"
 func (r *Result) columns() []*string {
 	c := &r.Cluster
 	return []*string{
-		&r.Test, &r.Passed, &r.Commit, &r.Product, &r.Duration, &r.FailedSince, &r.Nodes,
+		&r.Test, &r.Passed, &r.Commit, &r.Product, &r.Duration, &r.Kops, &r.FailedSince, &r.Nodes,
 		&c.Cloud, &c.Executor, &c.Commands, &c.FirstKops, &c.LastKops, &c.Kubernetes, &c.ControlPlane, &c.Workers, &c.AtOnce, &c.Karpenter,
 		&c.Networking, &c.Balancer, &c.Boothook, &c.Steps,
 	}

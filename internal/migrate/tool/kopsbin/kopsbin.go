@@ -22,7 +22,7 @@ import (
 type Kops struct {
 	// Path is the path of the binary.
 	Path string
-	// Version is the version that it reports, such as 1.36.2.
+	// Version is the version that it reports, with its patch and without a leading v.
 	Version string
 	// State is the state store's URL, passed as KOPS_STATE_STORE. Required.
 	State string
