@@ -111,7 +111,7 @@ func (t *traveler) prepare(to kops.Versions, upTo kops.Release) (due []Prerequis
 		due = append(due, t.follow(advice, to.Kops))
 	}
 
-	return slices.Concat(adviceOnly, t.skippedCilium(to.Kops), t.skippedOnGCE(to.Kops), t.machinesOfTerraform(), due), additions
+	return slices.Concat(adviceOnly, t.newerAddons(to.Kops), t.skippedCilium(to.Kops), t.skippedOnGCE(to.Kops), t.machinesOfTerraform(), due), additions
 }
 
 // takeDue removes the changes that the stage to some versions reaches, and returns them.

@@ -18,3 +18,23 @@ func TestNoStageReconcilesWithAKopsThatDeletesNodePools(t *testing.T) {
 		t.Errorf("the stage has kOps %s", version)
 	}
 }
+
+func TestAStageNamesWhatTheAddonsOfItsPatchBreak(t *testing.T) {
+	const calico, certManager = "networking: {calico: {}}", "certManager: {enabled: true}"
+	latest := kops.Release136.LatestVersion()
+	for _, tt := range []struct {
+		last, fields, text string
+		isNamed            bool
+	}{
+		{"1.36.2", calico, "AdminNetworkPolicies", true},
+		{"1.36.2", certManager, "cert-manager-tokenrequest", true},
+		{"1.36.2", "networking: {cilium: {}}", "AdminNetworkPolicies", false},
+		{latest, calico, "AdminNetworkPolicies", false},
+		{latest, certManager, "cert-manager-tokenrequest", false},
+	} {
+		stages := FindPath(startAt(t, tt.last, "1.31.1", tt.fields), kops.Versions{Kops: kops.Release136, Kubernetes: 32}).Stages
+		if got := stagesNaming(stages, tt.text); (got == latest) != tt.isNamed {
+			t.Errorf("%+v: it is named at kOps %q", tt, got)
+		}
+	}
+}
