@@ -29,8 +29,9 @@ import (
 
 // The names of the kOps binaries on the simulated operator's machine.
 const (
-	oldKops = "kops"
-	newKops = "kops-1.36"
+	oldKops  = "kops"
+	newKops  = "kops-1.36"
+	nextKops = "kops-1.37"
 )
 
 // backends lead Muster to the simulation instead of the network.
@@ -91,7 +92,7 @@ func (healthyEtcd) Probe(_ context.Context, members []netip.AddrPort) []error {
 
 // openKops implements [kopsbin.Opener].
 func (s *simulation) openKops(_ context.Context, name, state string) (*kopsbin.Kops, kops.Release, error) {
-	version, ok := map[string]string{oldKops: oldVersion, newKops: newVersion}[name]
+	version, ok := map[string]string{oldKops: oldVersion, newKops: newVersion, nextKops: kops.FirstReleaseWithoutGossip.LatestVersion()}[name]
 	if !ok {
 		return nil, 0, kopsbin.ErrNotFound
 	}

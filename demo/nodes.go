@@ -31,7 +31,7 @@ func (s *simulation) check(ctx context.Context) error {
 	}
 	for _, g := range seen.Groups {
 		for _, i := range g.Instances {
-			if s.api.Node(i.ID) == nil || i.Generation != cloud.GenerationNew || g.Template.Boot.KopsVersion != newVersion {
+			if s.api.Node(i.ID) == nil || i.Generation != cloud.GenerationNew || g.Template.Boot.KopsVersion == oldVersion {
 				return fmt.Errorf("instance %s of %s is not a migrated node", i.ID, g.Name)
 			}
 		}

@@ -23,7 +23,7 @@ func TestTheWaitsBeforeARunSayWhatTheyAreFor(t *testing.T) {
 				}
 			})
 
-			d.run(migrate)
+			d.run(migrate + " --to-kops 1.36")
 			d.Expect(line)
 			close(seen)
 

@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
-// agreeUntil presses Enter and answers yes until a line matches a pattern.
+// agreeUntil presses Enter and answers yes until a line matches a pattern. It declines the direct way.
 func agreeUntil(term *ptytest.Session, pattern string) {
 	for {
 		switch line := term.Expect(pattern + `|^Press Enter|\[yes(/\w+)+\]$`); {
@@ -17,6 +17,8 @@ func agreeUntil(term *ptytest.Session, pattern string) {
 			return
 		case strings.HasPrefix(line, "Press Enter"):
 			term.Type("\n")
+		case regexp.MustCompile(aboutTheDirectWay).MatchString(line):
+			term.Type("no\n")
 		default:
 			term.Type("yes\n")
 		}
@@ -67,7 +69,8 @@ func TestTheDemoInATerminal(t *testing.T) {
 		}
 		term.Answer(whichCommand, "migrate")
 	}
-	term.Answer(aboutAChange, "keep")
+	agreeUntil(term, aboutAChange)
+	term.Type("keep\n")
 	agreeUntil(term, toStart)
 	wantOnScreen(t, term.Lines(), `^PLAN `, `4\. Clean up`, `^BEFORE YOU START`, `Muster first edits 1 spec`, `Every pod restarts\. Do not run kops update`, toStart)
 	term.Type(clusterName + "\n")
@@ -103,7 +106,7 @@ func TestTheDemoInATerminal(t *testing.T) {
 	agreeUntil(term, `^Done: `)
 	term.WantExit(0)
 	wantOnScreen(t, rowsBefore(term, "That was a simulation"), `^Done: `, `^The migration replaced 6 nodes in \d`, `^Muster sent [\d,]+ probes to the API`,
-		`^Ready for kOps 1\.37`, `^  1\.  If you keep the spec`, `^  2\.  Switch your pipelines`, `^ +kops reconcile cluster`, `^  5\.  Optionally`)
+		`^Ready for kOps 1\.37`, `^  1\.  If you keep the spec`, `^  2\.  Switch your pipelines`, `^ +muster migrate .*--to-kops 1\.37`, `^  4\.  Optionally`)
 
 	wantOnScreen(t, strings.Split(term.FirstFrame(`Waiting for 1 min.*instance i-0008`).String(), "\n"),
 		`^ Prepare: done +> Workers: 1 of 3 +Control plane: 0 of 3 +Clean up$`, `^ About \d+ min left`, `The API has answered every probe`)

@@ -43,7 +43,8 @@ func TestNoSlipDuringAWaitOrARunIsAnAnswerOrAKey(t *testing.T) {
 		exits                     bool
 		code                      int
 	}{
-		{command: migrate, waits: []wait{openingTheStore, readingTheCloud, previewing}, slipped: "stop", question: aboutAChange, answer: "keep"},
+		{command: migrate, waits: []wait{openingTheStore, readingTheCloud}, slipped: "yes", question: aboutTheDirectWay, answer: "no"},
+		{waits: []wait{previewing}, slipped: "stop", question: aboutAChange, answer: "keep"},
 		{waits: []wait{editingADraft, readingTheCloud, previewing}, slipped: "no", question: toStart, answer: clusterName},
 		{waits: []wait{updating}, slipped: "stop", question: aboutAWorkload, answer: "retry"},
 		{waits: []wait{updating}, slipped: "yes", question: anApproval, answer: "later", exits: true, code: cli.ExitFindings},
@@ -98,6 +99,7 @@ func TestSingleKeysAndCtrlCStillSteerARun(t *testing.T) {
 			d.fixTheBlocker()
 
 			d.run(migrate)
+			d.Answer(aboutTheDirectWay, "no")
 			d.Expect(toStart)
 			d.duringNext([]wait{updating}, func(func()) { d.Type("p") })
 			d.Paste(clusterName + "\n")
@@ -115,6 +117,7 @@ func TestAMistypedNameLosesNoAnswer(t *testing.T) {
 	d := newDesk(t)
 
 	d.run(migrate)
+	d.Answer(aboutTheDirectWay, "no")
 	d.Answer(aboutAChange, "keep")
 	d.Answer(toStart, "")
 	d.Answer(toStart, "atlas.k8s.locl")

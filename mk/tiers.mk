@@ -51,7 +51,7 @@ engine-race: kops-sources $(if $(FULL),moto)
 	$(RACE) $(call RACEPACKAGES,$(if $(FULL),internal,$(addprefix internal/,node gossip migrate/engine))) -- $(RACEFLAGS)
 	$(if $(FULL),$(RACE) -tag race_sample -- $(RACEFLAGS))
 
-test-kops: build kubernetes kops samples $(if $(call in-full,test/terraform),opentofu) $(if $(call in-full,test/upgrade test/order),bin/kops-1.37)
+test-kops: build kubernetes kops samples $(if $(call in-full,test/terraform),opentofu) $(if $(call in-full,test/upgrade test/order test/cluster),bin/kops-1.37)
 test-kops: $(if $(call in-full,test/cluster),$(CLIENTS) $(if $(if $(RUN),$(findstring UpgradePath,$(RUN)),all),old-kops opentofu))
 test-kops: #> the real kOps, API server and OpenTofu on emulated clouds, with fake nodes (root)
 	@$(LINKKOPS)

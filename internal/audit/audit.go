@@ -92,7 +92,7 @@ type Report struct {
 	// Denied are those of NotChecked that lack a required permission. They may hide a blocker too, so a migration does not start with these
 	// credentials. Unlike Unread, they change no exit code of a command that only reads, since that may have other credentials than a run.
 	Denied []string `json:"-"`
-	// NeedsMigration is false if the nodes have reached DNS mode None, or use hosted DNS.
+	// NeedsMigration is false if the nodes have reached DNS mode None, or use hosted DNS, and no upgrade is asked for.
 	NeedsMigration bool `json:"-"`
 	// ByHand is true if Muster can plan the migration, but not run it.
 	ByHand bool `json:"-"`

@@ -82,7 +82,7 @@ func checkMigrationBlockers(in Input, r *Report) {
 		if !set {
 			continue
 		}
-		if f := r.addFinding("MU605", path, "%s is set", path); !in.NeedsMigration() {
+		if f := r.addFinding("MU605", path, "%s is set", path); in.reachedDNSMode() == cluster.None {
 			f.Next = "delete the field: " + in.unset(path).String()
 		}
 	}
@@ -111,7 +111,7 @@ func checkLeftoverClassicBalancers(in Input, r *Report) {
 			if slices.ContainsFunc(in.Spec.Groups, func(g cluster.Group) bool { return slices.Contains(g.ClassicBalancers, lb.Name) }) {
 				f.Next = "once no client uses it, remove it from spec.externalLoadBalancers and update the cluster, and only then delete it"
 			}
-			if in.NeedsMigration() {
+			if in.reachedDNSMode() != cluster.None {
 				f.Next = "the last step of muster migrate deletes it, after your approval"
 			}
 		}

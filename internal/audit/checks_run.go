@@ -65,8 +65,8 @@ func checkRunPreconditions(in Input, r *Report) {
 	}
 }
 
-// NeedsMigration reports whether the cluster has yet to reach DNS mode None.
-func (in Input) NeedsMigration() bool { return in.reachedDNSMode() != cluster.None }
+// NeedsMigration reports whether the cluster has yet to reach DNS mode None, or the kOps of an upgrade.
+func (in Input) NeedsMigration() bool { return in.reachedDNSMode() != cluster.None || in.Upgrading }
 
 // stageReplacing returns the next migration stage that replaces workers or, if false, the control plane (always None).
 func (in Input) stageReplacing(workers bool) Stage {

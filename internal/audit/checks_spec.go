@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -19,7 +18,7 @@ const (
 // checkSpecCompatibility reports what the kOps that migrates, and kOps 1.37, do with the spec apart from DNS.
 func checkSpecCompatibility(in Input, r *Report) {
 	var first []kops.SpecProblem
-	if in.reachedDNSMode() != cluster.None {
+	if in.NeedsMigration() {
 		first = in.specProblems(in.migrationRelease())
 		in.reportProblems(r, first, in.nextStage(migrationStages))
 		in.describeUpgrade(r, first, in.migrationRelease())

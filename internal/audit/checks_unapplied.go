@@ -81,10 +81,10 @@ func checkUnappliedChanges(in Input, r *Report) {
 func checkPendingKubernetesVersion(in Input, r *Report) {
 	want := unapplied.Version(in.Spec.KubernetesVersion)
 	applied := in.appliedKubernetesVersion(want)
-	if want == "" || applied == "" || !cluster.IsGossipName(in.Spec.Name) {
+	if want == "" || applied == "" || !cluster.IsGossipName(in.Spec.Name) && !in.Upgrading {
 		return
 	}
-	migrated := in.reachedDNSMode() == cluster.None
+	migrated := !in.NeedsMigration()
 	add := func(next, format string, args ...any) {
 		f := r.addFinding("MU704", in.Spec.Name, format, args...)
 		if f.Next = next; migrated {

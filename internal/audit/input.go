@@ -28,6 +28,8 @@ type Input struct {
 
 	// ToKops is the release that is to migrate the cluster. Default: [kops.MigrationRelease].
 	ToKops kops.Release
+	// Upgrading is true if the cluster has left gossip, and a run is to take it to ToKops.
+	Upgrading bool
 	// KopsVersion is the version of the binary that is to update the cluster; empty if none is chosen yet.
 	KopsVersion string
 	// FeatureFlags are those with which that binary would run.

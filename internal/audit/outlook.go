@@ -69,7 +69,7 @@ func (in Input) applyRuleDefaults(f *Finding) {
 func (in Input) nextStage(stages []Stage) Stage {
 	at := in.reachedDNSMode()
 	for _, s := range stages {
-		if s == ToHybrid && at != cluster.Gossip || s == ToNone && at == cluster.None {
+		if s == ToHybrid && at != cluster.Gossip || s == ToNone && !in.NeedsMigration() {
 			continue
 		}
 		return s

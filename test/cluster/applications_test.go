@@ -62,7 +62,8 @@ func TestAPodWithoutAControllerIsDeletedOnlyAfterAnAnswer(t *testing.T) {
 	s.do(0, "migrate", "--dry-run", "--ignore-pod", "shop/pod/debug")
 
 	term := s.inTerminal(append([]string{"migrate"}, quickly...)...)
-	term.Answer(`^What shall Muster do\?`, "delete")
+	declineTheDirectWay(term, `^What shall Muster do\?`)
+	term.Type("delete\n")
 	term.Answer(`^Type the cluster's name`, s.name)
 	term.Expect(`^step +2/`)
 	term.Type(ptytest.CtrlC)

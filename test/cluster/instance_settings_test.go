@@ -37,7 +37,7 @@ func TestATargetGroupAndASecurityGroupOfAnInstanceAreKept(t *testing.T) {
 
 	term := s.inTerminal("migrate", "--kops-before", os.Getenv("KOPS_BEFORE"))
 	for range 2 {
-		term.Expect("^What shall Muster do")
+		declineTheDirectWay(term, "^What shall Muster do")
 		term.Type("keep\n")
 	}
 	term.Expect("^Type the cluster's name")

@@ -265,7 +265,7 @@ func (s *setup) migrateCopy(command string) {
 	cmd := exec.Command("sh", "-c", "exec "+command)
 	cmd.Dir = s.dir
 	term := ptytest.Start(s.T, cmd)
-	term.Answer(`^Type the cluster's name`, s.name)
+	s.confirmPlan(term)
 	term.Answer(`^Replace the control plane\?`, "yes")
 	term.Answer(`^Replace the control plane without a backup\?`, "yes") // no etcd-manager runs here
 	term.Answer(`^Delete old launch template versions\?`, "yes")

@@ -51,6 +51,23 @@ func (s *setup) inTerminal(args ...string) *ptytest.Session {
 	return ptytest.Start(s.T, cmd)
 }
 
+// declineTheDirectWay answers the offer of kOps 1.37 with no, if it comes before a line that matches a pattern, and returns that line.
+func declineTheDirectWay(term *ptytest.Session, pattern string) string {
+	const offer = "Go straight to kOps"
+	if line := term.Expect("^" + offer + "|" + pattern); !strings.HasPrefix(line, offer) {
+		return line
+	}
+
+	term.Type("no\n")
+	return term.Expect(pattern)
+}
+
+// confirmPlan types the cluster's name when muster migrate asks for it.
+func (s *setup) confirmPlan(term *ptytest.Session) {
+	declineTheDirectWay(term, `^Type the cluster's name`)
+	term.Type(s.name + "\n")
+}
+
 // paste runs the last command in an output that matches a pattern, as it was printed, and returns what it prints.
 func (s *setup) paste(code int, output, pattern string) string {
 	s.Helper()
@@ -113,7 +130,7 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	before := instances(s.observe().Cloud)
 	for _, answer := range []string{ptytest.CtrlD, "no\n"} {
 		term := s.inTerminal("migrate")
-		term.Expect("^Type the cluster's name")
+		declineTheDirectWay(term, "^Type the cluster's name")
 		wantOneScreen(t, term.Lines(), "BEFORE YOU START", "etcd backup", "Every pod restarts")
 		term.Type("yes\n")
 		term.Expect(`^"yes" is not ` + s.name)
@@ -125,7 +142,7 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	first := s.do(0, "migrate")
 
 	term := s.inTerminal(append([]string{"migrate"}, quickly...)...)
-	term.Answer(`^Type the cluster's name`, s.name)
+	s.confirmPlan(term)
 	term.Expect(`^step +5/`) // after the temporary changes, so there is something to undo
 	term.Type(ptytest.CtrlC)
 	term.Expect(`^Interrupted: cleaning up`)

@@ -50,7 +50,7 @@ func TestAnOperatorWithSSOMigratesAndRollsBackInOneCommand(t *testing.T) {
 	cmd := exec.Command(binaryPath("muster"), slices.Concat([]string{"migrate", "--kops-before", os.Getenv("KOPS_BEFORE")}, quickly)...)
 	cmd.Dir, cmd.Env = s.dir, append(slices.Clip(laptop), "KUBECONFIG="+s.userWithPrintedRoles("operator", "--changes"))
 	term := ptytest.Start(t, cmd)
-	term.Answer(`^Type the cluster's name`, s.name)
+	s.confirmPlan(term)
 
 	// Muster loses its credentials while it replaces a worker, and the operator is away for longer than the lock lasts.
 	term.Expect(`^ +terminating i-`)

@@ -47,7 +47,7 @@
 //   - guide: kOps's own procedure, for comparison.
 //   - migrate-hybrid: with only kOps 1.37 in PATH, muster migrate on a terminal migrates from hybrid.
 //     migrate-elsewhere has a Ctrl-C during the canary, and continues on another machine.
-//   - then-1.37: migrate, and the upgrade to kOps 1.37 by the command on its last screen. guide-1.37 is guide and that upgrade.
+//   - then-1.37: migrate, and the upgrade to kOps 1.37 by the command on its last screen. guide-1.37 is guide, and kops reconcile with kOps 1.37.
 //   - direct-1.37: migrate with --to-kops 1.37. Its variants start from hybrid, roll back as default does, use Terraform, or are a sweep.
 //   - applications: a pod without a controller and a label that was set by hand are named before step 1. The next pods of eight
 //     applications lack an image, a ConfigMap, a Secret, a ServiceAccount or admission. Within three minutes of the drain's start one

@@ -87,7 +87,7 @@ func (d desk) keepEachChange(term *ptytest.Session, named ...string) {
 		case strings.HasSuffix(line, "/stop]"):
 			term.Type("keep\n")
 		case !strings.HasSuffix(line, namePrompt):
-			term.Type("yes\n")
+			d.agree(term, line)
 		default:
 			d.wantWords("the screen before step 1", term.String(), named...)
 			if writes := d.aws.OperatorWrites()[before:]; len(writes) > 0 {

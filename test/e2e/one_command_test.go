@@ -79,27 +79,37 @@ func (d desk) rollBackToTheEnd() {
 	}
 }
 
-// agree answers a question with yes, or with the cluster's name if it asks for that.
+// agree answers a question with yes, or with the cluster's name if it asks for that. It declines the direct way.
 func (d desk) agree(term *ptytest.Session, question string) {
 	d.logf("muster asks: %s", question)
 	answer := "yes"
 	if strings.HasSuffix(question, namePrompt) || strings.HasSuffix(question, rollbackPrompt) {
 		answer = d.name
 	}
+	if question == directWayQuestion {
+		answer = "no"
+	}
 	term.Type(answer + "\n")
 }
 
-// migrateAndUpgrade then upgrades to kOps 1.37 with the command on Muster's last screen. What the nodes experience meanwhile is
-// kOps's doing, and is reported and not judged.
+// migrateAndUpgrade then upgrades to kOps 1.37 with the command on Muster's last screen.
 func migrateAndUpgrade(c *cluster) {
-	laptop := c.newDesk("laptop")
-	upgrade := printedCommand(laptop.migrateToTheEnd(), "kops reconcile")
-	if upgrade == "" {
+	laptop, stillWorks := c.newDesk("laptop"), c.rememberCredentials()
+	upgrade := printedCommand(laptop.migrateToTheEnd(), "muster migrate")
+	if !strings.Contains(upgrade, "--to-kops 1.37") {
 		c.Fatal("the last screen has no command for the upgrade to kOps 1.37")
 	}
-	c.wantMigrated()
-	laptop.paste(upgrade)
-	c.disturb(func() { c.measure("upgrade", func() { laptop.paste(upgrade + " --yes") }) })
+	c.wantWithoutGossip(c.newKops())
+
+	m := c.measure("upgrade", func() {
+		term := ptytest.Start(c.T, laptop.shellCommand("exec "+upgrade))
+		laptop.keepScreen(term)
+		laptop.answerToTheEnd(term, laptop.validateIfAsked)
+		laptop.wantOnlyUsualQuestions(term)
+	})
+	c.wantUndisturbed(m, c.controlPlaneNodes, len(c.workerImages))
+
+	stillWorks()
 	c.wantMigratedBy(kops137)
 }
 
@@ -115,14 +125,14 @@ func (d desk) migrateToTheEnd() (lastScreen string) {
 	return lastScreen
 }
 
-// wantOnlyUsualQuestions checks that a migration has asked only for downloads, the cluster's name and approvals.
+// wantOnlyUsualQuestions checks that a migration has asked only for downloads, the direct way, the cluster's name and approvals.
 func (d desk) wantOnlyUsualQuestions(term *ptytest.Session) {
 	answered := regexp.MustCompile(`(?m)^(.*\[\w+(?:/\w+)+\]) \w+$`)
 	download := regexp.MustCompile(downloadQuestion)
 
 	for _, match := range answered.FindAllStringSubmatch(term.String(), -1) {
 		question := match[1]
-		if !isApproval(question) && !download.MatchString(question) {
+		if !isApproval(question) && !download.MatchString(question) && question != directWayQuestion {
 			d.Errorf("muster migrate has asked a question that a healthy cluster does not get: %s", question)
 		}
 	}
@@ -132,11 +142,12 @@ func (d desk) wantOnlyUsualQuestions(term *ptytest.Session) {
 // terminate.
 func migrateOnTwoMachines(c *cluster) {
 	c.wantUndisturbed(c.measure("migrate", func() {
-		term := c.newDesk("laptop").migrate()
-		for !strings.HasSuffix(term.Expect(anyQuestion), namePrompt) {
-			term.Type("yes\n")
+		laptop := c.newDesk("laptop")
+		term := laptop.migrate()
+		for question := ""; !strings.HasSuffix(question, namePrompt); {
+			question = term.Expect(anyQuestion)
+			laptop.agree(term, question)
 		}
-		term.Type(clusterName + "\n")
 		c.await("the canary", 2*bootTimeout, func() error {
 			if len(c.running(worker)) == len(c.workerImages) {
 				return errors.New("it is not launched")
@@ -155,14 +166,15 @@ func migrateOnTwoMachines(c *cluster) {
 
 // The scenarios know only these words of muster migrate's screens.
 const (
-	namePrompt       = `name to start, or "no" to cancel:`
-	rollbackPrompt   = `name to roll back, or "no" to cancel:`
-	rolledBackTitle  = "Rolled back."
-	approvalEnd      = "/later]"
-	lastScreenTitle  = "Done:"
-	downloadQuestion = `^Download from .*\[yes/no\]$`
-	changeQuestion   = `\[keep/change/stop\]$`
-	anyQuestion      = `\[yes(/\w+)+\]$|` + namePrompt + `$`
+	namePrompt        = `name to start, or "no" to cancel:`
+	rollbackPrompt    = `name to roll back, or "no" to cancel:`
+	rolledBackTitle   = "Rolled back."
+	approvalEnd       = "/later]"
+	lastScreenTitle   = "Done:"
+	downloadQuestion  = `^Download from .*\[yes/no\]$`
+	directWayQuestion = "Go straight to kOps 1.37? [yes/no]"
+	changeQuestion    = `\[keep/change/stop\]$`
+	anyQuestion       = `\[yes(/\w+)+\]$|` + namePrompt + `$`
 )
 
 // isApproval tells the question of an approval from the one with which a stopped run continues.

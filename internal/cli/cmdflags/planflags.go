@@ -36,7 +36,7 @@ func (f *Plan) AddTo(cmd *cobra.Command) {
 	set.StringVar(&f.endpoints, "endpoints", string(plan.Balancer), "how workers reach the API: load-balancer, or list (the control plane's floating IPs, in each worker's hosts file)")
 	set.BoolVar(&f.noTemporaryChanges, "no-bridge", false, "make no temporary changes; workers may have to be replaced twice")
 	set.BoolVar(&f.createBalancer, "create-balancer", false, "add a step that creates a load balancer, if the spec has none")
-	f.toKops.AddTo(cmd, "`release` of kOps that migrates the cluster, and that it has afterwards")
+	f.toKops.AddTo(cmd, "`release` of kOps that migrates or upgrades the cluster")
 	set.Lookup(ToKopsFlag).DefValue = kops.MigrationRelease.String()
 	AddMaxAway(cmd, &f.maxAway)
 	console.CompleteFlag(cmd, "via", string(plan.Kops), string(plan.Terraform), string(plan.Lab))

@@ -33,6 +33,8 @@ type migration struct {
 	answers answers
 	// hasAnswered is set once the operator has answered questions about changes.
 	hasAnswered bool
+	// wasOfferedDirectWay is set once the operator was asked whether to go straight to the first kOps without gossip.
+	wasOfferedDirectWay bool
 	// undone says how the last run was rolled back or aborted; empty if it was not.
 	undone string
 
@@ -53,6 +55,7 @@ func NewMigrate(s console.Streams) *cobra.Command {
 again, on any machine, to continue a run that has stopped. Without a terminal it asks
 nothing: it is a dry run, or with --yes it runs until a step needs approval. After a
 rollback or an abort, --yes alone changes nothing, and prints the command that does.
+With --to-kops, it also upgrades a cluster that has already left gossip.
 
 Exit codes: 0 done, or ready (dry run); 1 failed; 2 something is missing or invalid;
 3 waits for you; 4 blocked; 5 another process has the lock; 130 interrupted`,

@@ -24,24 +24,30 @@ func (m *migration) again() shell.Line { return m.againWith(0) }
 
 // againWith is [migration.again] with another release of kOps than the flag has, unless that is 0.
 func (m *migration) againWith(toKops kops.Release) shell.Line {
-	line, omitted := m.Shell().Muster("migrate"), unrepeatedFlags
-	if toKops != 0 {
-		omitted = append([]string{cmdflags.ToKopsFlag}, omitted...)
-	}
-	if toKops != 0 && !toKops.Has(kops.Gossip) { // the other is the default
-		line = line.Add("--%s %s", cmdflags.ToKopsFlag, toKops)
+	line, answers := m.Shell().Muster("migrate"), m.answers
+	if toKops == 0 {
+		return line.Add("%s", m.typedFlags()).Add("%s", answers.args())
 	}
 
+	if !toKops.Has(kops.Gossip) { // the other is the default
+		line = line.Add("--%s %s", cmdflags.ToKopsFlag, toKops)
+	}
+	answers.toKops = 0
+	return line.Add("%s", m.typedFlags(cmdflags.ToKopsFlag)).Add("%s", answers.args())
+}
+
+// typedFlags returns the flags that the operator has typed, except for some and for [unrepeatedFlags].
+func (m *migration) typedFlags(omitted ...string) (args shell.Line) {
 	names := slices.Clone(cmdflags.PlanFlags)
 	m.cmd.Flags().Visit(func(f *pflag.Flag) { names = lists.Union(names, []string{f.Name}) })
 
 	for _, name := range names {
-		if f := m.cmd.Flag(name); f.Changed && !slices.Contains(omitted, name) {
-			line = line.Add("%s", repeatFlag(f))
+		if f := m.cmd.Flag(name); f.Changed && !slices.Contains(omitted, name) && !slices.Contains(unrepeatedFlags, name) {
+			args = args.Add("%s", repeatFlag(f))
 		}
 	}
 
-	return line.Add("%s", m.answers.args())
+	return args
 }
 
 // startCommand returns the command that starts a plan, and no other. It has --yes unless it would ask the operator.

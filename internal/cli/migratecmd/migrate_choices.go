@@ -10,10 +10,12 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
@@ -22,6 +24,7 @@ import (
 
 // answers are what the operator has chosen in the place of flags.
 type answers struct {
+	toKops               kops.Release
 	via                  plan.Executor
 	createBalancer       bool
 	targetDir, terraform string
@@ -30,6 +33,9 @@ type answers struct {
 
 // args returns the answers as flags.
 func (a answers) args() (args shell.Line) {
+	if a.toKops != 0 {
+		args = args.Add("--%s %s", cmdflags.ToKopsFlag, a.toKops)
+	}
 	args = args.Flag("--target-dir", a.targetDir).Flag("--terraform", a.terraform).Flag("--via", string(a.via)).Flag("--lifecycle-overrides", a.overrides)
 	if a.createBalancer {
 		args = args.Add("--create-balancer")
@@ -41,10 +47,14 @@ func (a answers) args() (args shell.Line) {
 func (m *migration) planOptions() (plan.Options, error) {
 	ask, err := m.planFlags.Options(cluster.None)
 	ask.Via, ask.CreateBalancer = cmp.Or(ask.Via, m.answers.via), ask.CreateBalancer || m.answers.createBalancer
+	ask.ToKops = cmp.Or(ask.ToKops, m.answers.toKops)
 	return ask, err
 }
 
-// makeChoices asks what the cluster leaves open and no flag says. It reports whether that changes the plan.
+// A choice asks the operator what no flag says, and reports whether the answer changes the plan.
+type choice func(context.Context, *observe.Cluster, verdict.Verdict) (changesPlan bool, err error)
+
+// makeChoices is the [choice] of what the cluster leaves open.
 func (m *migration) makeChoices(ctx context.Context, seen *observe.Cluster, v verdict.Verdict) (changed bool, err error) {
 	if err := m.chooseTool(ctx, seen); err != nil {
 		return false, err

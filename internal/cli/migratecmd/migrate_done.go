@@ -7,12 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/lock"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
@@ -31,17 +30,17 @@ func (m *migration) printResult(ctx context.Context, run runstate.Record) {
 
 	fmt.Fprintln(m.s.Out)
 	if err != nil {
-		why := fmt.Sprintf("Muster could not check whether the cluster is ready for kOps %s (%s). Repeat the check:", kops.FirstReleaseWithoutGossip, humanize.FirstLine(err))
+		why := fmt.Sprintf("Muster could not check whether the cluster is ready for kOps %s (%s). Repeat the check:", nextKops, humanize.FirstLine(err))
 		m.printRun(ctx, run, "", []task{newTask(why, m.again())})
 		return
 	}
 
-	m.printDone(ctx, v, &run)
+	m.printDone(ctx, seen, v, &run)
 }
 
 // printDone prints the last screen, for a cluster that needs no migration. last is its last run; nil if it had none.
-func (m *migration) printDone(ctx context.Context, v verdict.Verdict, last *runstate.Record) {
-	readiness, upgrade := m.describeUpgrade(v, last != nil && last.Plan.Problem.Via == plan.Terraform)
+func (m *migration) printDone(ctx context.Context, seen *observe.Cluster, v verdict.Verdict, last *runstate.Record) {
+	readiness, upgrade := m.describeUpgrade(seen, v, last)
 	if hasMigratedToNone(last) {
 		m.printRun(ctx, *last, readiness, upgrade)
 		return
@@ -49,44 +48,6 @@ func (m *migration) printDone(ctx context.Context, v verdict.Verdict, last *runs
 
 	fmt.Fprintf(m.s.Out, "Nothing to migrate: %s does not use gossip.\n%s", m.Name, readiness)
 	printTasks(m.s.Out, m.s.Width(), upgrade)
-}
-
-// describeUpgrade returns a line on whether the cluster is ready for the first kOps without gossip, and the tasks that lead there. It
-// returns nothing for a cluster that has that kOps.
-func (m *migration) describeUpgrade(v verdict.Verdict, viaTerraform bool) (readiness string, tasks []task) {
-	if release, err := kops.ParseAnyRelease(v.Input.Version); err == nil && !release.Has(kops.Gossip) {
-		return "", nil
-	}
-
-	r := audit.ReadyFor(v.Input, v.Report, kops.FirstReleaseWithoutGossip)
-	if !r.Ready {
-		for _, text := range r.Blockers {
-			tasks = append(tasks, newTask("Fix this blocker: "+text))
-		}
-		for _, text := range r.Unknown {
-			tasks = append(tasks, newTask("Find out what Muster could not check: "+text))
-		}
-		return fmt.Sprintf("Not yet ready for kOps %s: see the tasks below.\n", r.Release), append(tasks, newTask("Check the cluster again:", m.again()))
-	}
-
-	tasks = []task{newTask(fmt.Sprintf("Read what kOps %s changes. Its update replaces the nodes again:", r.Release), m.Shell().Muster("audit cluster").Add("--ready-for %s", r.Release))}
-	spec := v.Input.Manifest.Spec
-	t := spec.WithOverrides(m.reader().WithKops(""))
-	switch {
-	case viaTerraform || v.Input.Spec.Terraform:
-		tasks = append(tasks, newTask(fmt.Sprintf("Generate the Terraform with kOps %s, and apply it as usual, the control plane before the workers.", r.Release)))
-	case t.LifecycleOverrides != "":
-		tasks = append(tasks, newTask(fmt.Sprintf("Preview the upgrade with kOps %s:", r.Release), t.KopsUpdate()),
-			newTask("Apply it with these commands, since kops reconcile takes no lifecycle overrides:", spec.ReconcileCommands(t)...))
-	default:
-		tasks = append(tasks, newTask(fmt.Sprintf("Preview the upgrade with kOps %s, and then add --yes to apply it:", r.Release), m.Shell().Kops("reconcile cluster")))
-	}
-
-	if v.Input.Spec.Size(cluster.RoleControlPlane) == 1 { // see package rollout
-		tasks[len(tasks)-1].note = "If kOps waits for an add-on's Pending pod, scale its old ReplicaSet to 0."
-	}
-
-	return fmt.Sprintf("Ready for kOps %s: Muster has found nothing that blocks the upgrade.\n", r.Release), tasks
 }
 
 func hasMigratedToNone(run *runstate.Record) bool {
@@ -141,7 +102,7 @@ func printMeasurements(w io.Writer, run runstate.Record) {
 		return
 	}
 
-	fmt.Fprintf(w, "The migration replaced %s in %s.\n%s\n", humanize.Count(r.Replacements.Total, "node"), formatRunTime(r.Took), r.DescribeAvailability())
+	fmt.Fprintf(w, "The %s replaced %s in %s.\n%s\n", run.Plan.Problem.Noun(), humanize.Count(r.Replacements.Total, "node"), formatRunTime(r.Took), r.DescribeAvailability())
 	printWorkloads(w, r.Workloads)
 }
 

@@ -1,20 +1,12 @@
 package migratecmd
 
 import (
-	"context"
-	"fmt"
-	"io"
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cli/cmdflags"
-	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 // A stage is a part of a plan as an operator thinks of it: consecutive steps.
@@ -70,24 +62,4 @@ func (s stage) minutes() (n int) {
 		n += step.Cost.Minutes
 	}
 	return max(n, 1)
-}
-
-// printWayToNextKops says, before a migration that stops short of the first kOps without gossip, what else that one needs. If there
-// is nothing, it offers the direct way.
-func (m *migration) printWayToNextKops(ctx context.Context, w io.Writer, seen *observe.Cluster, v verdict.Verdict) {
-	const next = kops.FirstReleaseWithoutGossip
-	if v.Problem.IsDirect() {
-		return
-	}
-
-	needs := v.Report.NeededForNextKops()
-	switch {
-	case len(needs) > 0:
-		fmt.Fprintf(w, "\nALSO NEEDED FOR kOps %s\n", next)
-		for _, text := range needs {
-			console.PrintAdvice(w, m.s.Width(), "-", text)
-		}
-	case v.CanStartWith(ctx, seen, next, m.accepted):
-		fmt.Fprintf(w, "kOps %s replaces every node again. To go straight to it, add --%s %[1]s;\n%[3]s.\n", next, cmdflags.ToKopsFlag, plan.DirectWayCaveat)
-	}
 }

@@ -47,21 +47,27 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 		return err
 	}
 
-	hasNothingLeft := len(v.Plan.Steps) == 0 || hasMigratedToNone(last)
+	hasLeftGossip := hasMigratedToNone(last) || last != nil && last.Plan.Problem.Upgrade
+	hasNothingLeft := len(v.Plan.Steps) == 0 || hasLeftGossip
 	switch {
 	case v.IsUnknown(): // no answer would help
 		return m.refuse(v)
 	case !v.Report.NeedsMigration && hasNothingLeft:
-		m.printDone(ctx, v, last)
+		m.printDone(ctx, seen, v, last)
 		return m.checkReachedKops(last, seen.Version)
 	}
 
 	fmt.Fprintf(m.s.Out, "%s: DNS mode %s, last updated by kOps %s\n", m.Name, plan.DNSMode(v.Report.DNSMode), console.OrNotSet(seen.Version))
-	m.mentionRollback(last)
+	m.mentionRollback(last, v.Problem)
 
-	chosen, err := m.makeChoices(ctx, seen, v)
-	if err != nil {
-		return err
+	for _, choose := range []choice{m.makeChoices, m.offerDirectWay} {
+		changesPlan, err := choose(ctx, seen, v)
+		if err == nil && changesPlan {
+			v, err = m.check(ctx, seen)
+		}
+		if err != nil {
+			return err
+		}
 	}
 
 	missing, err := m.findKops(ctx, m.s, localFlags{}, kopsToStart(v.Problem.Release(), seen.Version)...)
@@ -69,10 +75,10 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 		return err
 	}
 
-	// Audit again if the plan has changed, or so that the advice, also that of kOps's previews, names the kOps that was just found.
+	// Audit again so that the facts and the advice, also that of kOps's previews, are those of the kOps that was just found.
 	adviceLacksKops := m.flags.KopsBefore != "" && v.Report.MissingKops != ""
 	isOtherPatch := v.Problem.Release().VersionOr(m.chosenKopsVersion(ctx), seen.Version) != v.Input.MigrationKopsVersion()
-	if chosen || adviceLacksKops || isOtherPatch {
+	if adviceLacksKops || isOtherPatch {
 		v, err = m.check(ctx, seen)
 		if err != nil {
 			return err
@@ -133,7 +139,7 @@ func (m *migration) observeWithAnswers(ctx context.Context) (*observe.Cluster, e
 }
 
 // mentionRollback says so if the last run was rolled back or aborted, since whoever repeats a command may not know that.
-func (m *migration) mentionRollback(last *runstate.Record) {
+func (m *migration) mentionRollback(last *runstate.Record, p plan.Problem) {
 	if last == nil {
 		return
 	}
@@ -141,7 +147,7 @@ func (m *migration) mentionRollback(last *runstate.Record) {
 	if at, err := last.Status(lock.State{}); err == nil && at.Over != runstate.EndedDone {
 		end := last.Entries[len(last.Entries)-1]
 		m.undone = fmt.Sprintf("run %s %s", last.ID, reconcile.DescribeOver(at.Over))
-		m.reporter(m.s).Warn(fmt.Sprintf("%s by %s at %s UTC; this is a new migration", m.undone, console.Cell(end.By), end.Time.UTC().Format(time.DateTime)))
+		m.reporter(m.s).Warn(fmt.Sprintf("%s by %s at %s UTC; this is a new %s", m.undone, console.Cell(end.By), end.Time.UTC().Format(time.DateTime), p.Noun()))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cluster"
@@ -118,7 +119,11 @@ func (f *runFlags) resumeAfterRollbackCommand() shell.Line {
 // replanCommand returns the command that begins the migration again, after its run has ended.
 func (f *runFlags) replanCommand(p plan.Problem) shell.Line {
 	if f.short && p.To == cluster.None && p.Via != plan.Lab {
-		return f.Shell().Muster("migrate")
+		command := f.Shell().Muster("migrate")
+		if p.IsDirect() {
+			command = command.Add("--%s %s", cmdflags.ToKopsFlag, p.ToKops)
+		}
+		return command
 	}
 	return p.ReplanCommand(f.Shell())
 }

@@ -52,6 +52,8 @@ type Cluster struct {
 	// channelAddons are the same in full; channelErr is why they could not be read.
 	channelAddons []addons.Addon
 	channelErr    error
+	// upgrading is set by [Cluster.Expect].
+	upgrading bool
 	// Gaps is what could not be read from the store.
 	Gaps []cloud.Gap
 
@@ -266,7 +268,7 @@ func (c *Cluster) SignOfTerraform() string { return cloud.SignOfTerraform(c.Spec
 
 // Audit returns what was read from the state store, cloud and nodes as input for the audit, without probe results.
 func (c *Cluster) Audit() audit.Input {
-	in := audit.Input{Spec: c.Spec, Manifest: c.Features, Version: c.Version, Cloud: c.Cloud, Nodes: c.Nodes, Inspection: c.Inspection, Store: &audit.Store{
+	in := audit.Input{Spec: c.Spec, Manifest: c.Features, Version: c.Version, Cloud: c.Cloud, Nodes: c.Nodes, Inspection: c.Inspection, Upgrading: c.upgrading, Store: &audit.Store{
 		NodeConfigs: map[string]audit.NodeConfig{}, Addons: c.Addons, Gaps: c.Gaps,
 	}}
 	for group, data := range c.rawConfigs {
@@ -294,7 +296,6 @@ func (c *Cluster) Problem(opts plan.Options) (plan.Problem, []plan.Fact, error) 
 		return plan.Problem{}, nil, fmt.Errorf("plan %s: cannot read its instances from the cloud: %s; for an estimate from the manifest alone, use muster plan -f", c.Spec.Name, c.WhyUnobserved())
 	}
 	in := c.Audit()
-	release, from := in.AppliedRelease()
 	if c.Version != "" {
 		last, err := kops.ParseAnyRelease(c.Version)
 		if last.TooNew() || !opts.LeavesGossip(in.DNSMode()) {
@@ -303,15 +304,10 @@ func (c *Cluster) Problem(opts plan.Options) (plan.Problem, []plan.Fact, error) 
 		if err != nil {
 			return plan.Problem{}, nil, fmt.Errorf("%w: %w", err, cloud.ErrUsage)
 		}
-		if !last.Has(kops.Gossip) {
-			release = last // that release refuses gossip clusters, whichever release launched their nodes
-		}
 	}
-	opts.Assumed, opts.Nodes, opts.PreviousKops = from == "", c.Nodes, c.Version
-	stored := plan.Stored{Rendered: map[string]bool{}, Served: c.configServedByController(), Controller: c.HasDNSController(), CiliumEtcd: in.Manifest.CiliumEtcd}
-	for group, config := range c.Configs {
-		stored.Rendered[group] = !config.Gossip
-	}
+	release, isKnown := c.release(in)
+	opts.Assumed, opts.Nodes, opts.PreviousKops = !isKnown, c.Nodes, c.Version
+	stored := c.stored()
 	problem, err := problem.FromObservation(c.Spec, release, stored, c.Cloud, opts)
 	if err != nil {
 		return problem, nil, err

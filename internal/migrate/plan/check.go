@@ -53,7 +53,7 @@ func (p *Problem) assumptions() []string {
 	case p.To == cluster.Gossip:
 		all = append(all, "your previous kOps (--kops-before) configures gossip; if the API has an NLB, that means kOps 1.35 or older")
 	case p.IsDirect():
-		all = append(all, "every update during the migration uses kOps "+p.Release().String())
+		all = append(all, "every update during the "+p.Noun()+" uses kOps "+p.Release().String())
 	default:
 		all = append(all, "every update during the migration uses kOps 1.36: older versions lack hybrid mode, and newer ones refuse gossip")
 	}

@@ -33,7 +33,7 @@ func (p *Problem) controlPlaneViolations(s State) (all breaches) {
 	if s.TemporaryRecord && kops.On(p.Cloud).NoHairpin && s.effective().ControlPlane.WithGossip() > 0 {
 		all |= breach{Steady, controlPlane}.bit()
 	}
-	if !s.ControlPlaneTemplateNoGossip && !s.DNSControllerDeployed && !s.TemporaryRecord {
+	if gossips := !s.ControlPlaneTemplateNoGossip && !p.Upgrade; gossips && !s.DNSControllerDeployed && !s.TemporaryRecord {
 		all |= breach{Publisher, controlPlane}.bit()
 	}
 	return all
@@ -65,11 +65,11 @@ func renderControlPlaneTemplates() transition {
 		s.ControlPlaneTemplateNoGossip, s.OldTemplateVersionsExist = s.SpecDNSNone, p.keepsVersions()
 		s.ControlPlaneOldNodeup, s.ControlPlaneRoleLacksRandom = false, false
 	})
-	c.text = func(_ *Problem, _, to State) string {
-		if to.ControlPlaneTemplateNoGossip {
+	c.text = func(p *Problem, _, to State) string {
+		if to.ControlPlaneTemplateNoGossip && !p.Upgrade {
 			return controlPlaneTemplatesWithoutGossip.text
 		}
-		return "the control plane's launch templates are those of kOps 1.36"
+		return "the control plane's launch templates are those of kOps " + p.Release().String()
 	}
 	return c
 }

@@ -16,7 +16,8 @@
 //     See [Start].
 //
 // state.go, steps.go, event.go and invariant.go are the model, search.go finds the order, and check.go proves it.
-// file.go writes and reads the result. Package problem derives a [Problem] from a cluster, and package explain renders a plan.
+// upgrade.go applies the model to a cluster that has left gossip, and file.go writes and reads the result.
+// Package problem derives a [Problem] from a cluster, and package explain renders a plan.
 //
 // The package is pure: it does no I/O and reads no clock.
 //

@@ -17,6 +17,7 @@ import (
 type Headline struct {
 	From, To       cluster.DNSMode
 	ToKops         kops.Release // 0 for the usual one
+	Upgrade        bool         // only kOps changes
 	Steps, Minutes int
 	Replaced       Replacements
 	// Downtime has an element for each step that causes API downtime.
@@ -41,7 +42,7 @@ type StepDowntime struct {
 // Headline derives the summary from the steps. It uses none of the totals that a file stores beside them, except how often a worker
 // is replaced, which the steps do not tell.
 func (f File) Headline() Headline {
-	h := Headline{From: f.Problem.StartMode(), To: f.Problem.To, ToKops: f.Problem.ToKops, Steps: len(f.Steps), Installs: f.softwareInstalledOnNodes()}
+	h := Headline{From: f.Problem.StartMode(), To: f.Problem.To, ToKops: f.Problem.ToKops, Upgrade: f.Problem.Upgrade, Steps: len(f.Steps), Installs: f.softwareInstalledOnNodes()}
 	h.Replaced.MaxPerWorker = f.Replaced.MaxPerWorker
 	for _, s := range f.StepsToRun() {
 		h.Minutes += s.Cost.Minutes
@@ -68,13 +69,13 @@ func (f File) Headline() Headline {
 
 // DescribeModes returns the DNS modes of the nodes before and after the plan: "gossip -> None".
 func (p Problem) DescribeModes() string {
-	return Headline{From: p.StartMode(), To: p.To, ToKops: p.ToKops}.DescribeModes()
+	return Headline{From: p.StartMode(), To: p.To, ToKops: p.ToKops, Upgrade: p.Upgrade}.DescribeModes()
 }
 
 // StartMode returns the DNS mode of the nodes before the plan, for display. From is that of the spec, in which None may be set
 // and not applied.
 func (p Problem) StartMode() cluster.DNSMode {
-	if p.From != cluster.None || len(p.Starts) == 0 {
+	if p.From != cluster.None || p.Upgrade || len(p.Starts) == 0 {
 		return p.From
 	}
 	all := func(holds func(State) bool) bool {
@@ -125,6 +126,9 @@ func (h Headline) String() string {
 
 // DescribeModes returns the DNS modes before and after the plan: "gossip -> None".
 func (h Headline) DescribeModes() string {
+	if h.Upgrade {
+		return "upgrade to kOps " + h.ToKops.String()
+	}
 	return DNSMode(h.From) + " -> " + describeTarget(h.To, h.ToKops)
 }
 

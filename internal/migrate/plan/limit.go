@@ -190,7 +190,7 @@ func (p *Problem) countBatches(old Classes) (canaries, rest int) {
 	for _, g := range p.GroupsWithRole(cluster.RoleNode) {
 		n := 0
 		for c := range old.Each {
-			n += g.Live[c.String()]
+			n += g.Live[p.NameOf(c)]
 		}
 		groups = append(groups, limit.Progress{Name: g.Name, Old: n, New: g.Size() - n})
 	}

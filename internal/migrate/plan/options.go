@@ -33,8 +33,9 @@ type Options struct {
 	// Shell is how the commands in blockers reach the cluster. Default: by its name alone.
 	Shell shell.Target
 
-	// Planned says that a plan has chosen the groups that get the boothook: those in PreserveHosts.
+	// Planned says that a plan has decided whether it is an upgrade, and which groups get the boothook.
 	Planned       bool
+	Upgrade       bool
 	PreserveHosts []string
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// Migrates reports whether a plan for the problem would migrate a real cluster from gossip or hybrid.
+// Migrates reports whether a plan for the problem would migrate a real cluster from gossip or hybrid, or upgrade one.
 func (p *Problem) Migrates() bool {
 	if p.Via == Lab || p.To == cluster.Gossip || p.From == cluster.Public || p.From == cluster.Private {
 		return false

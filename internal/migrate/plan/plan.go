@@ -156,7 +156,7 @@ func (p *Problem) certify(w walkResult, steps []Step) *Certificate {
 	}
 	if w.worst < 1<<16 {
 		c.WorstMargin = w.worst
-		c.WorstAt = fmt.Sprintf("%s, at step %d", w.class.describeWorker(), w.at+1)
+		c.WorstAt = fmt.Sprintf("a worker with %s, at step %d", p.describeClasses(ClassSet(w.class)), w.at+1)
 	}
 	if len(steps) > 0 && w.end.runs[0].nominal.ClassicLBExists {
 		c.Assumptions = append(c.Assumptions, "the Classic Load Balancer stays, because it has the only address of the API that every client can use")
@@ -174,7 +174,7 @@ func (p *Problem) describeStep(i int, t Step, w walkResult) Planned {
 		Number: i + 1, ID: t.ID, Title: t.Title, Why: t.Why,
 		Temporary: t.Temporary, NeedsApproval: t.NeedsApproval, Irreversible: t.Irreversible, Undo: t.Undo, Reverts: p.To == cluster.Gossip,
 		Effects: []string{}, Meanwhile: []string{}, How: p.commands(t.ID),
-		Cost: w.costs[i], States: w.perStep[i], After: w.nominal[i+1].String(),
+		Cost: w.costs[i], States: w.perStep[i], After: p.describeState(w.nominal[i+1]),
 	}
 	d.Downtime = p.Downtime(t.ID)
 	if t.Title == p.replaceControlPlaneNodesStepTitle(p.controlPlaneNodeCount()) { // some may be up to date already

@@ -59,6 +59,8 @@ type Problem struct {
 	ToKops kops.Release `json:"toKops,omitempty"`
 	// OtherPatch is the version of kOps that migrates, unless that is the one that Muster advises. See [Problem.MigratingKops].
 	OtherPatch string `json:"otherPatch,omitempty"`
+	// Upgrade means that the cluster has left gossip, and that the plan only takes it to ToKops.
+	Upgrade bool `json:"upgrade,omitempty"`
 
 	// ResourceGroup is the cluster's on Azure, if the spec names one.
 	ResourceGroup string `json:"resourceGroup,omitempty"`
@@ -166,7 +168,7 @@ func (p Problem) MigratingKops() string { return p.Release().VersionOr(p.OtherPa
 func (p Problem) Options() Options {
 	return Options{
 		To: p.To, ToKops: p.ToKops, Via: p.Via, Endpoints: p.Endpoints, NoTemporaryChanges: p.NoTemporaryChanges, CreateBalancer: p.CreateBalancer, MaxAway: p.Limit(),
-		KopsVersion: p.OtherPatch, Planned: true, PreserveHosts: p.PreserveHosts,
+		KopsVersion: p.OtherPatch, Planned: true, Upgrade: p.Upgrade, PreserveHosts: p.PreserveHosts,
 	}
 }
 

@@ -56,7 +56,7 @@ func (p *Problem) describeBootBreach(s State, c Class) string {
 // MovesOffGossip reports whether the plan renders new launch templates without gossip for a role, and replaces its nodes. Workers
 // with a list of addresses do not count: their own boothook survives a rewrite.
 func (p *Problem) MovesOffGossip(role cluster.Role) bool {
-	return p.Via != Lab && slices.ContainsFunc(p.Starts, func(start Start) bool {
+	return p.Via != Lab && !p.Upgrade && slices.ContainsFunc(p.Starts, func(start Start) bool {
 		s := start.State
 		if role == cluster.RoleNode {
 			return p.To != cluster.Gossip && p.Endpoints == Balancer && s.RunningWorkers|s.WorkerTemplates != ClassSet(p.targetClass())

@@ -8,7 +8,7 @@ import (
 // risks returns what the operator accepts with the plan, and its proof does not cover.
 func (p *Problem) risks() []string {
 	all := slices.Clone(p.Caveats)
-	if p.IsDirect() {
+	if p.IsDirect() && !p.Upgrade {
 		all = append(all, DirectWayCaveat)
 	}
 	if p.DespiteTerraform != "" {
@@ -22,8 +22,12 @@ func (p *Problem) risks() []string {
 
 // TerraformRisk says what [Problem.DespiteTerraform] means for the operator.
 func (p *Problem) TerraformRisk() string {
+	restored := "gossip"
+	if p.Upgrade {
+		restored = "the previous kOps"
+	}
 	return "Terraform seems to manage the cluster: " + p.DespiteTerraform + "; this plan changes it with kops update, so the next " +
-		"terraform apply of the old files would restore gossip; to avoid that, plan with --via terraform"
+		"terraform apply of the old files would restore " + restored + "; to avoid that, plan with --via terraform"
 }
 
 // HostsRisk says what the groups of [Problem.HostsUnknown] mean for the operator.

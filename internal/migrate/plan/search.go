@@ -282,7 +282,7 @@ func (p *Problem) outdatedWorkers(s State) (n int) {
 func (p *Problem) workersByClass() (n [classCount]int) {
 	for _, g := range p.GroupsWithRole(cluster.RoleNode) {
 		for c := range classCount {
-			n[c] += g.Live[c.String()]
+			n[c] += g.Live[p.NameOf(c)]
 		}
 	}
 	return n

@@ -142,14 +142,14 @@ func (p *Problem) RenderedClass(s State) Class {
 // group by group.
 func renderWorkerTemplates(to func(p *Problem, s State) Class) transition {
 	return transition{
-		text: func(_ *Problem, from, to State) string {
+		text: func(p *Problem, from, to State) string {
 			if added := to.WorkerTemplates &^ from.WorkerTemplates; added != 0 {
-				return "the launch template of the first worker instance group now has " + added.Describe()
+				return "the launch template of the first worker instance group now has " + p.describeClasses(added)
 			}
 			if to.WorkerTemplates == from.WorkerTemplates {
 				return "every worker launch template now has the boothook"
 			}
-			return "every worker launch template now has " + to.WorkerTemplates.Describe()
+			return "every worker launch template now has " + p.describeClasses(to.WorkerTemplates)
 		},
 		next: func(p *Problem, s State, out []State) []State {
 			c := to(p, s)
@@ -174,9 +174,9 @@ func replaceWorkers() transition {
 	return transition{
 		text: func(p *Problem, from, to State) string {
 			if added := to.RunningWorkers &^ from.RunningWorkers; added != 0 {
-				return "a worker is replaced by one with " + added.Describe()
+				return "a worker is replaced by one with " + p.describeClasses(added)
 			}
-			return "the last worker with " + (from.RunningWorkers &^ to.RunningWorkers).Describe() + " is replaced"
+			return "the last worker with " + p.describeClasses(from.RunningWorkers&^to.RunningWorkers) + " is replaced"
 		},
 		next: func(p *Problem, s State, out []State) []State {
 			for c := range (s.WorkerTemplates &^ s.RunningWorkers).Each {
@@ -205,7 +205,7 @@ func replaceControlPlaneNodes(atOnce uint8) transition {
 			switch {
 			case to.ControlPlaneDown > from.ControlPlaneDown:
 				return p.describeNode(cluster.RoleControlPlane) + " is terminated to be replaced"
-			case to.ControlPlaneTemplateNoGossip:
+			case to.ControlPlaneTemplateNoGossip && !p.Upgrade:
 				return "the new control-plane node is up, and does not use gossip"
 			default:
 				return "the new control-plane node is up"

@@ -201,6 +201,12 @@ func (id StepID) traits() stepTraits {
 func (p Problem) Summary(id StepID) string {
 	t := id.traits()
 	switch {
+	case p.Upgrade && id == StepProve:
+		return "test that workers reach the API's load balancer"
+	case p.Upgrade && t.updates == cluster.RoleControlPlane:
+		return "update to kOps " + p.Release().String() + ", with its add-ons and IAM policies"
+	case p.Upgrade && t.updates == cluster.RoleNode:
+		return "update the workers' launch templates"
 	case t.updates == cluster.RoleNode:
 		return "update to kOps " + p.Release().String() + ", " + t.summary
 	case id.CreatesLoadBalancer() && p.ReplacesClassic():

@@ -9,6 +9,10 @@ import (
 // steps returns every step that the problem's executor can take, in the order in
 // which the search tries steps of equal cost.
 func (p *Problem) steps() []Step {
+	if p.Upgrade {
+		return p.upgradeSteps()
+	}
+
 	all := []Step{p.setDNSTypeNoneStep(), p.revertDNSTypeToPrivateStep()}
 	if p.Endpoints == Addresses {
 		if p.Via != Lab && p.hasClassic() {

@@ -144,7 +144,7 @@ func (p *Problem) rollControlPlaneStep() Step {
 		dnsController = p.addOnsApplied()
 	}
 	why := "a control-plane node keeps using gossip until it is replaced"
-	if p.To != cluster.None {
+	if p.To != cluster.None || p.Upgrade {
 		why = "a control-plane node keeps its old configuration until it is replaced"
 	}
 	return Step{

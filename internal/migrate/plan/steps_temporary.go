@@ -26,7 +26,7 @@ func (p *Problem) temporarySteps() (all []Step) {
 // kOps can update the workers alone; Terraform leaves the add-on in place anyway. --no-bridge forbids it unless workers
 // get an address list, which they cannot have in hybrid mode.
 func (p Problem) CanKeepDNSController() bool {
-	return p.Via == Kops && !p.UpdatesAllRoles() && (!p.NoTemporaryChanges || p.Endpoints == Addresses)
+	return p.Via == Kops && !p.Upgrade && !p.UpdatesAllRoles() && (!p.NoTemporaryChanges || p.Endpoints == Addresses)
 }
 
 // dnsControllerObjects names the objects of kOps's dns-controller add-on.

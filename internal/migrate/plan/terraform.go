@@ -98,7 +98,7 @@ func (p *Problem) needsPatch(id StepID) bool {
 		return false
 	}
 	if id.Restores() != "" {
-		return p.From == cluster.Hybrid
+		return p.From == cluster.Hybrid || p.Upgrade
 	}
 	return !p.Release().Has(kops.TerraformHasAddresses)
 }

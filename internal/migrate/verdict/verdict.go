@@ -100,12 +100,23 @@ func (v *Verdict) SetPodRefusal(seen *observe.Cluster, refusal string, accepted 
 	}
 }
 
-// CanStartWith reports whether the same migration could start with another release of kOps. It does not read the cluster again.
-func (v Verdict) CanStartWith(ctx context.Context, seen *observe.Cluster, r kops.Release, accepted []audit.Acceptance) bool {
+// MinutesSavedBy returns how much less a migration with a later release of kOps takes than this one and the upgrade that follows it.
+// That migration is allowed if it could start, or if it needs only as many answers as this one. The cluster is not read again.
+func (v Verdict) MinutesSavedBy(ctx context.Context, seen *observe.Cluster, r kops.Release, accepted []audit.Acceptance) (minutes int, isAllowed bool) {
+	direct := v
+	direct.ask.ToKops = r
+	direct.findPlan(ctx, seen, Options{Ask: direct.ask})
+	direct.audit(seen, accepted)
+
+	needsOnlyAnswers := len(direct.Plan.Steps) > 0 && len(direct.Questions()) > 0 && len(direct.Blockers) == len(v.Blockers)
+	return v.Plan.Cost.Minutes + v.Problem.UpgradeMinutes() - direct.Plan.Cost.Minutes, direct.CanStart() || needsOnlyAnswers
+}
+
+// CanPlanUpgrade reports whether the cluster has left gossip, and is one that Muster can upgrade to a release. It does not audit that.
+func (v Verdict) CanPlanUpgrade(seen *observe.Cluster, r kops.Release) bool {
 	v.ask.ToKops = r
-	v.findPlan(ctx, seen, Options{Ask: v.ask})
-	v.audit(seen, accepted)
-	return v.CanStart()
+	p, _, err := seen.Problem(v.ask)
+	return err == nil && p.Upgrade && len(p.Blocked) == 0
 }
 
 // KopsInstead returns the release of kOps to which the fix of a blocker changes, or 0.
@@ -125,6 +136,7 @@ const probesTimeout = 10 * time.Second
 // Of inspects an observed cluster, audits it and plans its migration. What cannot be read is part of the verdict. It fails only
 // if ctx ends, if Amend fails, or with a *kube.ConfigError if a kubeconfig or context was named and cannot be opened.
 func Of(ctx context.Context, seen *observe.Cluster, o Options) (v Verdict, err error) {
+	seen.Expect(o.Ask)
 	if v.Input, v.API, err = inspect(ctx, seen, o); err != nil {
 		return v, err
 	}

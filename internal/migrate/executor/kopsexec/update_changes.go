@@ -50,6 +50,8 @@ func (up updater) rewrittenRoles(w step.Snapshot, s plan.Planned, updated []clus
 	switch {
 	case hasNewPolicies, s.ID.SkipsIAM():
 		return nil
+	case up.env.ViaTerraform() && s.ID.Updates() == cluster.RoleControlPlane && up.env.Problem.Upgrade:
+		return roleChanges(w, detail, every...)
 	case up.env.ViaTerraform() && s.ID.Updates() == cluster.RoleControlPlane:
 		return roleChanges(w, detail, updated...)
 	case !up.env.ViaTerraform() && !up.env.ComesAfter(s, writesPolicies):

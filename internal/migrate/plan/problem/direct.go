@@ -13,10 +13,14 @@ const takeTheUsualWay = "; leave out --to-kops, and upgrade kOps after the migra
 
 // directBlockers returns why a cluster cannot go the direct way, if the problem asks for that.
 func (p builder) directBlockers(c *cluster.Cluster) (all []string) {
-	r := p.Release()
+	r, instead := p.Release(), takeTheUsualWay
+	if p.Upgrade {
+		instead = "; leave out --to-kops to see how to upgrade the cluster with kOps itself"
+	}
+
 	block := func(applies bool, format string, args ...any) {
 		if applies && p.IsDirect() {
-			all = append(all, fmt.Sprintf(format, args...)+takeTheUsualWay)
+			all = append(all, fmt.Sprintf(format, args...)+instead)
 			p.KopsInstead = kops.MigrationRelease
 		}
 	}
@@ -26,7 +30,7 @@ func (p builder) directBlockers(c *cluster.Cluster) (all []string) {
 	minor, known := c.KubernetesMinor()
 	block(known && minor < kops.OldestKubernetes(r), "kOps %s needs at least Kubernetes 1.%d", r, kops.OldestKubernetes(r))
 	for _, f := range c.Refusals(cluster.None, r) {
-		block(f.Code == cluster.CodeGossipFields, "kOps %s refuses %s, which nodes need in order to gossip after a rollback", r, f.Path)
+		block(f.Code == cluster.CodeGossipFields && !p.Upgrade, "kOps %s refuses %s, which nodes need in order to gossip after a rollback", r, f.Path)
 	}
 	return all
 }

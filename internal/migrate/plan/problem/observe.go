@@ -37,6 +37,7 @@ type branch struct {
 // FromObservation returns the problem of a cluster as it was observed. What could
 // not be observed becomes several starts.
 func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *cloud.Observation, a plan.Options) (plan.Problem, error) {
+	a.Upgrade = IsUpgrade(c, r, stored, o, a)
 	p := newBuilder(c, r, o, a)
 	w := &observer{p: p, spec: c, o: o, stored: stored}
 	w.state.SpecDNSNone = c.UsesNoneDNS()
@@ -44,20 +45,24 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *
 		return *p.Problem, fmt.Errorf("plan %s: cannot list all nodes: %s", p.Cluster, gap)
 	}
 	for _, g := range o.Groups {
-		switch g.Role = roleOf(c, g); g.Role {
-		case cluster.RoleNode:
+		switch g.Role = roleOf(c, g); {
+		case p.Upgrade && hasNodesToReplace(g.Role):
+			w.recordReleases(g, r)
+		case g.Role == cluster.RoleNode:
 			w.recordWorkerGroupBootConfigs(g)
-		case cluster.RoleControlPlane:
+		case g.Role == cluster.RoleControlPlane:
 			w.recordControlPlaneGossipUse(g)
-		case "":
+		case g.Role == "":
 			return *p.Problem, fmt.Errorf("plan %s: instance group %s (%s) has no role in the cloud or in the spec; see %s",
 				p.Cluster, g.Name, humanize.Count(len(g.Instances), "machine"), p.shell.Muster("describe cluster"))
 		}
 	}
 	w.observeBalancers(c)
-	w.observeWorkerPermissions()
-	w.observeControlPlanePermissions()
-	w.recordWhetherDNSControllerIsDeployed()
+	if !p.Upgrade {
+		w.observeWorkerPermissions()
+		w.observeControlPlanePermissions()
+		w.recordWhetherDNSControllerIsDeployed()
+	}
 	w.observeAddressList(c)
 	w.state.GossipPortsOpen = !w.state.SpecDNSNone || o.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", kops.ProtokubeWeavePort) != cloud.No
 	workersMigrated := w.state.RunningWorkers == plan.ClassSet(plan.None) || w.state.RunningWorkers == plan.ClassSet(plan.List)
@@ -70,7 +75,7 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *
 	w.state = p.withControlPlaneAddresses(c, w.state)
 	p.Blocked = append(p.Blocked, w.machineBlockers()...)
 	p.Starts = w.starts()
-	if !a.Planned {
+	if !a.Planned && !p.Upgrade {
 		p.blockChangeOfRelease(r)
 	}
 	p.observeHosts(c, o, a)

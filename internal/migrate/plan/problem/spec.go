@@ -27,7 +27,7 @@ func newBuilder(c *cluster.Cluster, r kops.Release, o *cloud.Observation, a plan
 	}
 	p := builder{shell: a.Shell, Problem: &plan.Problem{
 		Cluster: c.Name, Cloud: c.Cloud, ResourceGroup: c.Place.ResourceGroup, From: c.DNSMode(r),
-		To: cmp.Or(a.To, cluster.None), ToKops: a.ToKops, Endpoints: cmp.Or(a.Endpoints, plan.Balancer), NoTemporaryChanges: a.NoTemporaryChanges,
+		To: cmp.Or(a.To, cluster.None), ToKops: a.ToKops, Upgrade: a.Upgrade, Endpoints: cmp.Or(a.Endpoints, plan.Balancer), NoTemporaryChanges: a.NoTemporaryChanges,
 		CreateBalancer: a.CreateBalancer || c.API.LoadBalancer != nil || kops.On(c.Cloud).AlwaysLoadBalancer,
 		OwnRoles:       c.WorkersUseOwnProfiles(),
 		APIServers:     len(c.GroupsOf(cluster.RoleAPIServer)) > 0,
