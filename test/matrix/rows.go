@@ -30,6 +30,11 @@ var Rows = []Row{
 		Steps: "prove set-none update-workers canary roll-workers update-control-plane remove-dns-controller roll-control-plane scrub",
 	},
 	{
+		Name: "terraform-none-1.36-1.37", Cloud: cluster.AWS, Balancer: NLB, Terraform: true, FirstKops: "1.36", LastKops: "1.37", ControlPlaneNodes: 1,
+		Flags: []string{"--dns=none"}, With: "an upgrade in DNS mode None",
+		Steps: "prove update-workers canary roll-workers update-control-plane roll-control-plane scrub",
+	},
+	{
 		Name: "classic-1.35-1.36", Cloud: cluster.AWS, Balancer: Classic, FirstKops: "1.35", LastKops: "1.36", ControlPlaneNodes: 3,
 		Flags: []string{"--api-loadbalancer-type=internal", "--topology=private", "--networking=calico"}, With: "internal, private subnets, Calico",
 		Steps: "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub drop-classic",
@@ -62,6 +67,11 @@ var Rows = []Row{
 	{
 		Name: "nlb-1.36-1.36", Cloud: cluster.AWS, Balancer: NLB, FirstKops: "1.36", LastKops: "1.36", ControlPlaneNodes: 1,
 		Steps: "prove set-none update-control-plane canary roll-workers roll-control-plane remove-dns-controller scrub",
+	},
+	{
+		Name: "none-1.36-1.37", Cloud: cluster.AWS, Balancer: NLB, FirstKops: "1.36", LastKops: "1.37", ControlPlaneNodes: 1,
+		Flags: []string{"--dns=none"}, With: "an upgrade in DNS mode None",
+		Steps: "prove update-control-plane canary roll-workers roll-control-plane scrub",
 	},
 
 	// Muster first asks for a control plane of kOps 1.36. The test begins with kOps 1.35, and runs the commands that Muster prints.

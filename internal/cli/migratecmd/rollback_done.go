@@ -26,7 +26,7 @@ func (o *reconcileOptions) printRollbackResult(ctx context.Context, s console.St
 	if err != nil {
 		fmt.Fprintf(s.Out, "The duration, the API's availability and what you have given up are unknown: %s\n", humanize.FirstLine(err))
 	} else {
-		printRollbackMeasurements(s.Out, r)
+		printRollbackMeasurements(s.Out, r, cfg.Plan.Problem)
 	}
 
 	account := runstate.AccountOf(run.Entries)
@@ -42,12 +42,12 @@ func (o *reconcileOptions) printRollbackResult(ctx context.Context, s console.St
 	printTasks(s.Out, s.Width(), append(tasks, newTask("Optionally, save the report of the run:", o.saveReportCommand())))
 }
 
-func printRollbackMeasurements(w io.Writer, r report.Migration) {
+func printRollbackMeasurements(w io.Writer, r report.Migration, p plan.Problem) {
 	replaced := 0
 	for _, n := range r.ReplacedInLastPass(journal.Back) {
 		replaced += n
 	}
-	fmt.Fprintf(w, "The rollback replaced %s. Together with the migration, it took %s.\n%s\n", humanize.Count(replaced, "node"), formatRunTime(r.Took), r.DescribeAvailability())
+	fmt.Fprintf(w, "The rollback replaced %s. Together with the %s, it took %s.\n%s\n", humanize.Count(replaced, "node"), p.Noun(), formatRunTime(r.Took), r.DescribeAvailability())
 }
 
 // printRollbackDifferences prints how a cluster on AWS differs from the state before the run, after a rollback of all steps. leftovers is
