@@ -30,7 +30,13 @@ func IsUpgrade(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *cloud.
 			}
 		}
 	}
-	return len(releases) > 0 && slices.Min(releases) == kops.MigrationRelease
+	if len(releases) == 0 {
+		return false
+	}
+
+	oldest := slices.Min(releases)
+	needsTemporaryPolicy := oldest.Has(kops.OldNodeup)
+	return oldest < a.ToKops && !needsTemporaryPolicy
 }
 
 func hasNodesToReplace(role cluster.Role) bool {

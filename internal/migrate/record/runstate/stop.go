@@ -165,7 +165,12 @@ func (r Record) cause() Cause {
 
 // describeNodes says how many nodes were replaced, and what has become of those whose replacement is unfinished.
 func (r Record) describeNodes(at Position) []string {
-	sentences := []string{fmt.Sprintf("The %s has replaced %s so far.", at.Pass.Direction.Label(), CountReplaced(r.Plan, at.Pass, r.Entries))}
+	what := at.Pass.Direction.Label()
+	if at.Pass.Direction == journal.Forward {
+		what = r.Plan.Problem.Noun()
+	}
+
+	sentences := []string{fmt.Sprintf("The %s has replaced %s so far.", what, CountReplaced(r.Plan, at.Pass, r.Entries))}
 	var roll journal.OutcomeDetail
 	if e := r.lastEntry(func(e journal.Entry) bool { return e.Action == RollID && e.Kind != journal.Note }); e.Kind == journal.Outcome {
 		_ = e.Decode(&roll) // without it, the state of the nodes counts as unknown
