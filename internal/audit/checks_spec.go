@@ -55,7 +55,12 @@ func (in Input) fixOf(p kops.SpecProblem) (advice string) {
 	if p.Roll {
 		commands = shell.Chain(commands, in.update(), in.rollingUpdate())
 	}
-	return fmt.Sprintf("%s. With the cluster's current kOps: %s", p.Fix, commands)
+
+	advice = fmt.Sprintf("%s. With the cluster's current kOps: %s", p.Fix, commands)
+	if p.Impact == kops.Breaks && !p.Roll { // the edit changes what nodes get, which would block as a pending change
+		advice += ". Then apply that, which replaces no node: " + in.update().String()
+	}
+	return advice
 }
 
 // describeUpgrade adds what an upgrade to a release changes without blocking, and what the spec does not tell.

@@ -33,6 +33,16 @@ const (
 	containerd17 = "version: 1.7.28, runc: {version: 1.3.0}"
 )
 
+func TestTheFixOfANodesSettingIsAlsoApplied(t *testing.T) {
+	in := healthy()
+	both(gossiping, withFields(t, "kubelet: {clusterDNS: '169.254.20.10,100.64.0.10'}"))(&in)
+
+	blockers := CheckUpgrade(in, cluster.None).Blockers
+	if len(blockers) != 1 || !strings.Contains(blockers[0].Next, "--set=spec.kubelet.clusterDNS=100.64.0.10") || !blockers[0].FixRunsAnUpdate() {
+		t.Errorf("got %+v; want an edit and an update", blockers)
+	}
+}
+
 func TestADifferenceBlocksTheFirstReleaseThatHasIt(t *testing.T) {
 	for fields, want := range map[string]string{
 		"":                                  "",
