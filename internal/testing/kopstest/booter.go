@@ -39,6 +39,8 @@ type Booter struct {
 	Kube typed.Client
 	// Every is the pause between two observations. 0: half a second.
 	Every time.Duration
+	// Wake ends that pause, for a test that knows when something is due. Default none.
+	Wake <-chan struct{}
 	// Environment plays machines and the network between them in more detail. If nil, a model
 	// of nodeup on AWS decides whether an instance joins.
 	Environment Environment
@@ -46,6 +48,8 @@ type Booter struct {
 	RealAddons bool
 	// NoWebPods leaves out the pod shop/web-ID that each worker has otherwise, for a test with workloads of its own.
 	NoWebPods bool
+	// NoHeartbeats leaves each Node's status as it is, which makes a large cluster cheap.
+	NoHeartbeats bool
 	// EditNode changes a Node before it registers. Default none.
 	EditNode func(g cloud.Group, n *corev1.Node)
 
@@ -103,6 +107,7 @@ func (b *Booter) Run(ctx context.Context) {
 		}
 		select {
 		case <-time.After(every):
+		case <-b.Wake:
 		case <-ctx.Done():
 			return
 		}

@@ -24,7 +24,7 @@ import (
 // It keeps the rules of package awstest's emulation as far as a migration asks: a
 // group that lost an instance has taken or started another when the call returns,
 // warm ones first, what has ended is gone, a rule goes when its ports do. Everything
-// is instant, and there is one zone. It is a [cloud.Provider], a [Site], and all that
+// is instant. It is a [cloud.Provider], a [Site], and all that
 // package kopsexec changes.
 type FakeAWS struct {
 	Store store.Store
@@ -64,6 +64,8 @@ type FakeGroup struct {
 	First     int      // the oldest version that is left
 	Balancers []string // names of those in front of it
 	Warm      int      // instances that wait in its warm pool
+	// Zone is that of its instances. Default us-east-1a.
+	Zone string `json:",omitempty"`
 	// Spot makes its instances Spot Instances.
 	Spot bool `json:",omitempty"`
 	// Lifetime is its maximum instance lifetime.
@@ -80,6 +82,8 @@ type FakeGroup struct {
 	LaunchFailure  string `json:",omitempty"`
 	FailedLaunches int    `json:",omitempty"`
 }
+
+func (g FakeGroup) zone() string { return cmp.Or(g.Zone, "us-east-1a") }
 
 func (g FakeGroup) version() int { return g.First + len(g.Versions) - 1 }
 
@@ -278,7 +282,7 @@ func (s *FakeState) observe(g FakeGroup) (cloud.Group, error) {
 	}
 	size, hash := cmp.Or(g.EnlargedFrom, g.Size)-len(g.Replacing), bootconfig.Hash([]byte(now))
 	seen := cloud.Group{
-		Name: g.Name, ID: g.ID, Role: g.Role, Min: size, Max: size, Desired: size, Enlarged: g.EnlargedFrom > 0, Zones: []string{"us-east-1a"},
+		Name: g.Name, ID: g.ID, Role: g.Role, Min: size, Max: size, Desired: size, Enlarged: g.EnlargedFrom > 0, Zones: []string{g.zone()},
 		Replacing: g.Replacing, HasBalancers: len(g.Balancers) > 0,
 		OnlyAPITargets: g.Role == cluster.RoleControlPlane && len(s.Balancers) == 1 && s.Balancers[0].Class == "network",
 		Template: cloud.Template{
@@ -290,7 +294,7 @@ func (s *FakeState) observe(g FakeGroup) (cloud.Group, error) {
 		if i.Group != g.Name {
 			continue
 		}
-		have := cloud.Instance{ID: i.ID, Addr: addr(i.ID), Zone: "us-east-1a", State: "running", Generation: cloud.GenerationNew, Version: strconv.Itoa(i.Version), Detached: i.Detached}
+		have := cloud.Instance{ID: i.ID, Addr: addr(i.ID), Zone: g.zone(), State: "running", Generation: cloud.GenerationNew, Version: strconv.Itoa(i.Version), Detached: i.Detached}
 		have.Spot = g.Spot
 		have.Detached = have.Detached || slices.Contains(g.Replacing, i.ID)
 		if i.Warm {

@@ -78,7 +78,7 @@ func (b *Booter) PlayKubelets(ctx context.Context) error {
 // heartbeat renews a node's status when it is due.
 func (b *Booter) heartbeat(ctx context.Context, n *corev1.Node) error {
 	at := slices.IndexFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool { return c.Type == corev1.NodeReady })
-	if at < 0 || time.Since(n.Status.Conditions[at].LastHeartbeatTime.Time) < heartbeatInterval {
+	if at < 0 || b.NoHeartbeats || time.Since(n.Status.Conditions[at].LastHeartbeatTime.Time) < heartbeatInterval {
 		return nil
 	}
 	n.Status.Conditions[at].LastHeartbeatTime = metav1.Now()

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -50,6 +51,8 @@ type frontEnd struct {
 	ofGroup bool
 	// local is externalTrafficPolicy: Local.
 	local bool
+	// allGroups makes the workers of every group targets of the Service's load balancer, and not only those of nodes-a.
+	allGroups bool
 	// denied keeps Muster from reading the targets.
 	denied bool
 }
@@ -78,8 +81,14 @@ func setupWithBalancer(t *testing.T, c appCluster, f frontEnd) *balancedSetup {
 	t.Helper()
 
 	c.bootTime = 150 * time.Second
+	return addBalancer(setupWithApps(t, c), f)
+}
+
+// addBalancer puts a load balancer in front of a cluster's workload ingress.
+func addBalancer(a *appSetup, f frontEnd) *balancedSetup {
+	t := a.t
 	b := &balancedSetup{
-		appSetup: setupWithApps(t, c), frontEnd: f,
+		appSetup: a, frontEnd: f,
 		registered: map[string]time.Time{}, passing: map[string]time.Time{}, byHand: map[string]bool{},
 	}
 	b.operator = balancedMachines{b.operator, b}
@@ -164,8 +173,10 @@ func (b *balancedSetup) checkTargets(ctx context.Context, now time.Time) (isServ
 }
 
 func (b *balancedSetup) isTarget(i kopstest.FakeInstance, node *corev1.Node) bool {
+	isWorker := strings.HasPrefix(i.Group, "nodes-")
+
 	switch {
-	case i.Group != "nodes-a":
+	case i.Group != "nodes-a" && !(b.allGroups && isWorker):
 		return false
 	case b.ofGroup:
 		return !i.Out && (!i.Detached || b.byHand[i.ID])

@@ -105,7 +105,17 @@ func setupWithApps(t *testing.T, c appCluster) *appSetup {
 		t.Fatal(err)
 	}
 	s.editObject("instancegroup/"+controlPlaneGroup, "minSize: 2", fmt.Sprint("minSize: ", c.controlPlane))
+	c.resizeWorkerGroups(s, aws)
 
+	a := &appSetup{setup: s, appCluster: c, aws: aws}
+	a.startApps(&kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Every: 10 * time.Second})
+	a.file = s.planFor(plan.Options{To: cluster.None, MaxAway: limit.Amount{N: c.maxAway}})
+
+	return a
+}
+
+// resizeWorkerGroups spreads the workers over the zones.
+func (c appCluster) resizeWorkerGroups(s *setup, aws kopstest.FakeAWS) {
 	for zone, letter := range zoneLetters[:c.zones] {
 		size := c.workers / c.zones
 		if zone < c.workers%c.zones {
@@ -114,23 +124,14 @@ func setupWithApps(t *testing.T, c appCluster) *appSetup {
 
 		if zone == 0 {
 			s.resizeWorkers(aws, size) // the only group that may have to shrink
-		} else {
-			err = aws.Resize(t.Context(), "nodes-"+letter, size)
-		}
-		if err != nil {
-			t.Fatal(err)
+		} else if err := aws.Resize(s.t.Context(), "nodes-"+letter, size); err != nil {
+			s.t.Fatal(err)
 		}
 
 		if c.noSurge {
 			s.editObject("instancegroup/nodes-"+letter, "  role:", "  rollingUpdate: {maxSurge: 0}\n  role:")
 		}
 	}
-
-	a := &appSetup{setup: s, appCluster: c, aws: aws}
-	a.startApps(&kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Every: 10 * time.Second})
-	a.file = s.planFor(plan.Options{To: cluster.None, MaxAway: limit.Amount{N: c.maxAway}})
-
-	return a
 }
 
 // addWorkerGroups copies the instance group nodes-a for each further zone.

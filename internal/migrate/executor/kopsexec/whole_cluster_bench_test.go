@@ -1,0 +1,171 @@
+//go:build bench
+
+package kopsexec_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
+	"github.com/muster-dev/muster/internal/testing/workloadtest"
+)
+
+// The times of kops update cluster.
+const (
+	// kopsPreview is a third of the 45.9 to 51.8 s of a dry run with three previews in turn, rounded down (test/figures.md).
+	kopsPreview = 15 * time.Second
+	// kopsUpdate is assumed. An update reads all that a preview does, and then makes its changes.
+	kopsUpdate = 2 * kopsPreview
+)
+
+// wholeVariant is what a cluster has beside its size, and how it is migrated.
+type wholeVariant struct {
+	threeGroups bool // of workers, one in each zone
+	calico      bool
+	balancers   bool // an ingress controller is behind a Service's load balancer, with externalTrafficPolicy: Local
+	toKops      kops.Release
+	maxAway     int
+}
+
+// wholeCluster is a cluster with three control-plane nodes, an NLB and workloads, on an AWS that takes its time.
+type wholeCluster struct {
+	*appSetup
+	slow *slowAWS
+	// api has the workloads, and what the variant adds.
+	api http.RoundTripper
+}
+
+// wholePodsPerWorker is how many pods of Deployments each worker has. Half as many again would fit.
+const wholePodsPerWorker = 8
+
+// wholeWorkloads returns Deployments of various sizes, and a database with three replicas for every six workers. They are in 12
+// namespaces, and have no budgets.
+func wholeWorkloads(workers int) (all []workloadtest.Workload) {
+	sizes := []int{2, 3, 4, 1, 10, 2, 3, 15}
+	for n, left := 0, workers*wholePodsPerWorker; left > 0; n++ {
+		replicas := min(sizes[n%len(sizes)], left)
+		left -= replicas
+		all = append(all, workloadtest.Workload{
+			Name: fmt.Sprint("app-", n), Namespace: fmt.Sprint("team-", n%12), Replicas: replicas, Startup: benchStartup, Shutdown: benchDrain,
+		})
+	}
+
+	kinds := []workloadtest.Kind{workloadtest.StatefulSet, workloadtest.StatefulSet, workloadtest.Custom}
+	for n := range (workers + 5) / 6 {
+		all = append(all, workloadtest.Workload{
+			Name: fmt.Sprint("db-", n), Namespace: fmt.Sprint("team-", n%12), Replicas: 3, Startup: 45 * time.Second, Shutdown: 30 * time.Second,
+			Kind: kinds[n%len(kinds)], ReadWriteOnce: true, Parallel: n%len(kinds) == 1, OnePerNode: workers > 3,
+		})
+	}
+
+	return all
+}
+
+// newWholeCluster returns a running cluster. Its kubelets work whenever a machine boots or ends, and after each pause. Call it in a synctest
+// bubble.
+func newWholeCluster(t *testing.T, workers int, v wholeVariant, pause time.Duration) *wholeCluster {
+	c := appCluster{seed: 1, workers: workers, zones: 1, podsPerNode: wholePodsPerWorker * 3 / 2, workloads: wholeWorkloads(workers)}
+	if v.threeGroups {
+		c.zones = 3
+	}
+	if v.balancers {
+		c.workloads = append(c.workloads, ingressPods(3))
+	}
+
+	state := &fakeAWSStore{Store: &mem.Store{Name: "kops-state"}}
+	s, aws := setupWithoutBoots(t, state, func(st *kopstest.FakeState) { c.addWorkerGroups(t, state, st) }, "")
+	s.spreadControlPlane(aws)
+	c.resizeWorkerGroups(s, aws)
+	if v.calico {
+		s.editObject("config", "  networkCIDR:", "  networking:\n    calico: {}\n  networkCIDR:")
+	}
+
+	slow := slowDown(t.Context(), state)
+	s.provider, s.operator, s.toKops = slow, slow, v.toKops
+	w := &wholeCluster{appSetup: &appSetup{setup: s, appCluster: c, aws: aws}, slow: slow}
+	w.slowDownKops()
+	w.bootSlowly(pause)
+
+	w.apps = workloadtest.Start(s.kube, c.seed, c.workloads...)
+	w.api, slow.onTermination = w.apps, w.apps.Terminate
+	if v.balancers {
+		w.api = addBalancer(w.appSetup, frontEnd{local: true, allGroups: true})
+	}
+	if v.calico {
+		w.addCalico()
+	}
+
+	return w
+}
+
+func (w *wholeCluster) slowDownKops() {
+	find := w.find
+	w.find = func(version string) *kopsbin.Kops {
+		k := find(version)
+		start := k.Start
+		k.Start = func(ctx context.Context, args []string, out io.Writer) error {
+			switch isUpdate := slices.Contains(args, "update"); {
+			case isUpdate && slices.Contains(args, "--yes"):
+				time.Sleep(kopsUpdate)
+			case isUpdate:
+				time.Sleep(kopsPreview)
+			}
+			return start(ctx, args, out)
+		}
+		return k
+	}
+}
+
+// bootSlowly lets each instance join when its time has come.
+func (w *wholeCluster) bootSlowly(pause time.Duration) {
+	booter := &kopstest.Booter{
+		Cluster: w.name, Store: w.store, Provider: w.slow, Kube: w.kube.Client(w.t), Every: pause, Wake: w.slow.wake, NoWebPods: true, NoHeartbeats: true,
+	}
+	booter.Refuse(func(_ cloud.Group, i cloud.Instance) bool {
+		times, exists := w.slow.instance(i.ID)
+		return !exists || !times.hasJoinedFor(0)
+	})
+
+	booter.EditNode = func(g cloud.Group, n *corev1.Node) {
+		times, _ := w.slow.instance(n.Name)
+		w.describeNode(g, n, !times.isNew)
+
+		if times.isNew && times.isControlPlane {
+			n.Status.Conditions[0].Status = corev1.ConditionFalse
+			time.AfterFunc(untilReady, func() { w.markReady(n.Name) })
+		}
+	}
+
+	w.runBooter(booter)
+}
+
+func (w *wholeCluster) markReady(name string) {
+	if n := w.kube.Node(name); n != nil {
+		n.Status.Conditions[0].Status = corev1.ConditionTrue
+		w.kube.PutNode(*n)
+	}
+}
+
+func (w *wholeCluster) addCalico() {
+	calico, others := &fakeCalico{}, w.api
+	calico.start(w.setup)
+
+	w.api = transportFunc(func(r *http.Request) (*http.Response, error) {
+		if strings.HasSuffix(r.URL.Path, "/kube-system/daemonsets") {
+			return calico.RoundTrip(r)
+		}
+		return others.RoundTrip(r)
+	})
+}
