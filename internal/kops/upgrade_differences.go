@@ -128,9 +128,16 @@ func differencesIntroducedIn136() []difference {
 		},
 		{
 			id: "containerd-registry-tls", since: Release136, impact: Breaks, find: inEachGroup(registryTLSWithMirrors),
-			why:    "writes registryMirrors to /etc/containerd/certs.d, and containerd 1 then rejects TLS settings of registries: no pod starts",
-			fix:    "remove the registry.configs.*.tls keys, and put their settings into /etc/containerd/certs.d/REGISTRY/hosts.toml with spec.fileAssets",
+			why: "writes registryMirrors to /etc/containerd/certs.d, and containerd 1 then rejects TLS settings of registries: no pod starts",
+			fix: "move registryMirrors and the registry.configs.*.tls keys into /etc/containerd/certs.d/REGISTRY/hosts.toml with spec.fileAssets, " +
+				"and set registry.config_path to /etc/containerd/certs.d in configAdditions",
 			source: "v1.36.2:nodeup/pkg/model/containerd.go:554",
+		},
+		{
+			id: "containerd-mirror-file", since: Release136, impact: Breaks, find: inEachGroup(mirrorsWithOwnFile),
+			why:    "writes a hosts.toml for each mirrored registry, and its nodeup exits if a file asset has the same path, so that no new node boots",
+			fix:    "remove this file asset: ",
+			source: "v1.36.2:nodeup/pkg/model/containerd.go, buildRegistryHosts",
 		},
 		{
 			id: "containerd-group-version", since: Release136, last: Release136, impact: Breaks, find: inEachGroup(groupAheadOfContainerd),
@@ -225,7 +232,7 @@ func differencesIntroducedIn136() []difference {
 		{
 			id: "mirror-path", since: Release136, only: withFault(MissesMirrorPaths), impact: Changes, find: mirrorsWithPath,
 			why:    "makes containerd append /v2 to a mirror's path, so that pulls miss the mirror and go to the registry itself",
-			fix:    "if nodes cannot reach the registry, write its hosts.toml with override_path through spec.fileAssets instead",
+			fix:    "if nodes cannot reach the registry, use kOps " + Release136.LatestVersion() + " instead",
 			source: "v1.36.2:nodeup/pkg/model/containerd.go:758",
 		},
 		{
@@ -315,6 +322,12 @@ func differencesIntroducedIn137() []difference {
 			why:    "writes containerd 2.3's configuration in a newer format, in which containerd ignores these settings of its sockets and metrics",
 			fix:    "keep the old keys until the upgrade is over, and add these with the same values: ",
 			source: "v1.37.0:nodeup/pkg/model/containerd.go, containerdConfigVersion",
+		},
+		{
+			id: "containerd-override", since: Release137, impact: MayBreak, find: findOverridesForContainerd1,
+			why:    "installs containerd 2, which has no runtime of version 1 and no aufs, and ignores registry.configs.*.tls",
+			fix:    "use io.containerd.runc.v2 and overlayfs, and move the TLS settings to each registry's hosts.toml",
+			source: "v1.37.0:pkg/apis/kops/validation/validation.go:1978",
 		},
 		{
 			id: "containerd-2.1-of-image", since: Release137, impact: MayBreak, find: inEachGroup(containerdOfImage),

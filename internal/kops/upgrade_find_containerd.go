@@ -3,6 +3,8 @@ package kops
 import (
 	"encoding/csv"
 	"net/url"
+	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -95,6 +97,35 @@ func mirrorsWithPath(s subject) (all []match) {
 		}
 	}
 	return all
+}
+
+// mirrorsWithOwnFile finds the mirrors for which a group's nodes also get a file asset. Up to kOps 1.35, that file had no effect beside them.
+func mirrorsWithOwnFile(s subject, g InstanceGroup) []match {
+	if generates, _ := s.generatesConfig(g); !generates || g.role() == "Bastion" || s.effectiveField(g, "containerd", "skipInstall").IsTrue() {
+		return nil
+	}
+
+	assets := Cluster{Spec: s.Spec}.assets(g)
+	for _, mirrors := range []match{s.field("containerd", "registryMirrors"), g.field("containerd", "registryMirrors")} {
+		for registry := range mirrors.Entries() {
+			mirrors.detail = path.Join("/etc/containerd/certs.d", strings.Replace(registry, "*", "_default", 1), "hosts.toml")
+			if slices.ContainsFunc(assets, func(a asset) bool { return a.path == mirrors.detail }) {
+				return []match{mirrors}
+			}
+		}
+	}
+	return nil
+}
+
+// onlyForContainerd1 matches, outside comments, what containerd 2 has removed
+// (https://github.com/containerd/containerd/blob/v2.2.4/docs/containerd-2.0.md).
+var onlyForContainerd1 = regexp.MustCompile(`(?m)^[^#\n]*(io\.containerd\.(runtime\.v1\.linux|runc\.v1)["']\s*(#|$)|snapshotter\s*=\s*["']aufs|registry\.configs\..*\.tls\])`)
+
+func findOverridesForContainerd1(s subject) (specFields []match) {
+	for _, override := range s.clusterAndGroupFields("containerd", "configOverride") {
+		specFields = append(specFields, override.when(onlyForContainerd1.MatchString(override.Text()))...)
+	}
+	return specFields
 }
 
 // containerd 1's CRI plugin, and the two plugins that its settings moved to in containerd 2.

@@ -70,7 +70,7 @@ var notMechanical = map[string]string{
 	"its fixes are those of the differences between releases": "MU701 MU702",
 	"test/cluster pastes the fixes of edits by hand":          "MU750 MU751 MU752 MU753 MU762 MU770",
 	"the fake has no other cloud than AWS":                    "MU608 gce-zones azure-calico azure-store-url",
-	"the new value is the operator's":                         "kubernetes-too-new file-repository etcd-version containerd-additions containerd-server-additions containerd-registry-tls eviction-list joined-kubelet-entries karpenter-disabled karpenter-range karpenter-excluded-types image-volume",
+	"the new value is the operator's":                         "kubernetes-too-new file-repository etcd-version containerd-additions containerd-server-additions containerd-registry-tls containerd-mirror-file eviction-list joined-kubelet-entries karpenter-disabled karpenter-range karpenter-excluded-types image-volume",
 }
 
 func TestKopsHasAppliedEveryPrintedFix(t *testing.T) {

@@ -204,11 +204,11 @@ func (p Problem) Summary(id StepID) string {
 	case p.Upgrade && id == StepProve:
 		return "test that workers reach the API's load balancer"
 	case p.Upgrade && t.updates == cluster.RoleControlPlane:
-		return "update to kOps " + p.Release().String() + ", with its add-ons and IAM policies"
+		return "update to kOps " + p.MigratingKops() + ", with its add-ons and IAM policies"
 	case p.Upgrade && t.updates == cluster.RoleNode:
 		return "update the workers' launch templates"
 	case t.updates == cluster.RoleNode:
-		return "update to kOps " + p.Release().String() + ", " + t.summary
+		return "update to kOps " + p.MigratingKops() + ", " + t.summary
 	case id.CreatesLoadBalancer() && p.ReplacesClassic():
 		return "create an NLB beside " + classicLoadBalancer
 	case id == StepSetNone && p.KeepsSysctl:
