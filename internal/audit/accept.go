@@ -42,6 +42,10 @@ func (f Finding) Keep(reason string) Acceptance {
 
 // findAcceptance returns the acceptance that covers f, or nil. One that keeps an edit wins. A stored acceptance may have the ID MU750 for MU753.
 func findAcceptance(f Finding, accepted []Acceptance, now time.Time) (found *Acceptance) {
+	if f.ID == keysDiffer {
+		return nil
+	}
+
 	for _, a := range accepted {
 		isAbout := (a.ID == f.ID || a.ID == harmfulDrift && f.ID == harmfulOwn) && a.HasSubject(f.Subject)
 		isValid := now.Before(a.Until) || a.Values != "" && a.Values == cmp.Or(f.Values, f.Observed)

@@ -222,6 +222,9 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU730": {withBoot(BootChain{Groups: map[string]GroupObjects{masters: {Missing: []string{"manifests/etcd/main-a.yaml"}}}}), none},
 		"MU731": {withBoot(BootChain{Mismatches: []addons.Mismatch{{Name: "a", Manifest: "a/v1.yaml"}}}), none},
 		"MU732": {withBoot(BootChain{Controller: ControllerImages{"k:1.36.2", "k:1.35.1"}}), withBoot(BootChain{Controller: ControllerImages{"k:1.36.2", "k:1.36.2"}})},
+		"MU733": {func(in *Input) {
+			in.Inspection.Previews.KeyProblems = []KeyProblem{{Resource: "Keypair/kubernetes-ca"}}
+		}, none},
 		"MU740": {dnsTypeReverted, none},
 		"MU609": {func(in *Input) { in.Spec.API.LoadBalancer.EndsTLS = true }, none},
 		"MU707": {func(in *Input) { in.Spec.Groups[0].Image = "ubuntu/" + focalAMI }, none},

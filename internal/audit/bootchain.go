@@ -28,6 +28,8 @@ type BootChain struct {
 type GroupObjects struct {
 	// Found and Missing are paths in the cluster's folder of the state store.
 	Found, Missing []string
+	// Legacy are those of Found that exist only under their former names.
+	Legacy []BootObject
 	// Elsewhere are the URLs outside that folder.
 	Elsewhere []string
 	// ReadError says why the others could not be looked for; empty if there are none.

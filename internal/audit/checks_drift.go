@@ -34,6 +34,8 @@ type Previews struct {
 	Objection string
 	// Drift is what an update would change although not every migration does.
 	Drift []Drift
+	// KeyProblems are the keysets, secrets and etcd volumes that an update would write. They are not in Drift.
+	KeyProblems []KeyProblem
 	// ChosenEdits are the unapplied edits that the operator has just chosen, and needs no warning of.
 	ChosenEdits []unapplied.Change
 	// RestoredLifetimes are the Auto Scaling groups that get their maximum instance lifetime back, which kOps has cleared.

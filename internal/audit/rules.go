@@ -333,6 +333,9 @@ var rules = []Rule{
 	{addonNotApplied, High, nil, Unresolved, actBeforeStart, "the add-ons in the cluster differ from those in the state store",
 		"the control plane has recorded them as applied, so no update of this kOps release changes them", kopsDocs + "contributing/addons/",
 		"remove the add-ons' annotations from the namespace kube-system"},
+	{keysDiffer, Critical, migrationStages, Unresolved, brokenNodes, "a key, a secret or an etcd volume is not the one that the nodes use",
+		"new nodes would not work with the running ones, and a rollback could not undo that", kopsDocs + "operations/rotate-secrets/",
+		"restore it from an earlier object version or a backup"},
 
 	{specReverted, Critical, migrationAndLater, Unresolved, 0, "the spec was reverted after a migration",
 		"the next kops update cluster undoes the migration, whatever it is run for", kopsDocs + "gossip/",

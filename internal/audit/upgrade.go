@@ -34,6 +34,7 @@ var upgradeChecks = []func(Input, *Report){
 	checkLaunches,
 	checkControlPlaneImages,
 	checkBootObjects,
+	checkKeys,
 	checkAddonManifests,
 	checkStaleAddons,
 	checkRunPreconditions,

@@ -35,10 +35,11 @@ func MergeOverrides(overrides ...string) string {
 	return strings.Join(merged, ",")
 }
 
-// LeftAlone returns the types of task of which an update with some overrides changes no resource.
+// LeftAlone returns the types of task of which an update with some overrides changes no resource, beyond the keys and secrets.
 func LeftAlone(overrides string) (tasks []string) {
 	for item := range strings.SplitSeq(MergeOverrides(overrides), ",") {
-		if task, lifecycle, _ := strings.Cut(item, "="); lifecycle == "Ignore" || strings.HasPrefix(lifecycle, "Exists") {
+		task, lifecycle, _ := strings.Cut(item, "=")
+		if changesNone := lifecycle == "Ignore" || strings.HasPrefix(lifecycle, "Exists"); changesNone && !IsKeyTask(task) {
 			tasks = append(tasks, task)
 		}
 	}
@@ -49,7 +50,7 @@ func LeftAlone(overrides string) (tasks []string) {
 // boot from, and their permissions.
 func CanLeaveAlone(task string) bool {
 	return !slices.Contains([]string{
-		"ManagedFile", "AddonManifest", "BootstrapChannel", "BootstrapScript", "Keypair", "Secret", IAMRolePolicyTask,
+		"ManagedFile", "AddonManifest", "BootstrapChannel", "BootstrapScript", KeypairTask, SecretTask, IAMRolePolicyTask,
 		"LaunchTemplate", "InstanceTemplate", "InstanceGroupManager", "Instance", "ServerGroup", "Droplet", "VMScaleSet",
 	}, task)
 }
@@ -62,8 +63,10 @@ func (s Spec) CheckOverride(item string) error {
 	switch {
 	case task == "" || !shell.IsPlain(task) || !slices.Contains(lifecycles, lifecycle):
 		return fmt.Errorf("%q is not TASK=LIFECYCLE; the lifecycles are %s", humanize.Short(item), strings.Join(lifecycles, ", "))
-	case lifecycle == "Sync", CanLeaveAlone(task), task == IAMRolePolicyTask && ownRoles:
+	case lifecycle == "Sync", CanLeaveAlone(task), task == IAMRolePolicyTask && ownRoles, IsKeyTask(task) && lifecycle == mustExist:
 		return nil
+	case IsKeyTask(task):
+		return fmt.Errorf("every update has %s=%s, so that kOps reads these objects and writes none; leave out %s", task, mustExist, item)
 	}
 	return fmt.Errorf("a migration has to update the resources of the type %s; leave out %s", task, item)
 }

@@ -169,7 +169,7 @@ func (o operatorOptions) role(kind string) string {
 
 // stateStoreStatements returns the statements about the state store at a path of S3.
 //
-// Muster reads no key or secret, so the read-only policy denies them. A migration runs kops under the same identity, and every
+// An audit reads no key or secret, so the read-only policy denies them. A migration runs kops under the same identity, and every
 // update reads them (v1.36.2:upup/pkg/fi/fitasks/keypair.go:80, secret.go:46); a Deny would override any other policy. So that the
 // policy for one cluster does not expose the keys of its neighbours, it allows reading only that cluster's folder.
 func (o operatorOptions) stateStoreStatements(arn, path string) []policy.Statement {

@@ -28,7 +28,7 @@ func (r *planReview) describeFix(b *remedy.Blocker) string {
 	case b.DropsDigests():
 		return "run Muster on a machine that reaches the images' registries, with kOps's feature flag ImageDigest on, so that kOps can look up their digests"
 	case b.ThreatensData() && b.Resource.Action == preview.Create:
-		return "if it was lost, restore it from a backup; if its tags were changed, put them back; or else revert the edit of the spec that asks for it"
+		return "if it was lost, restore it from a backup; or else revert the edit of the spec that asks for it"
 	case !unlabel.IsZero():
 		return "remove the label by which kOps finds it: " + unlabel.String()
 	}
@@ -115,6 +115,8 @@ func consequenceOf(c drift.Change) string {
 		return "If you accept the change, these pods do not start on the new nodes"
 	case c.InstanceLoss != nil:
 		return "If you accept the change, it goes with the old nodes, and a rollback does not bring it back"
+	case c.ModifiesVolume():
+		return "If you accept the change, Muster leaves it to your next kops update cluster"
 	case c.OfMigration:
 		return "If you accept the change, the migration makes it"
 	}

@@ -16,13 +16,13 @@ import (
 )
 
 // ReviewToday returns what an update of today's spec would undo. It needs no kOps that migrates. It returns false if kOps cannot tell.
-func ReviewToday(ctx context.Context, m Migration) (_ []audit.Drift, ok bool) {
+func ReviewToday(ctx context.Context, m Migration) (_ audit.Previews, ok bool) {
 	r := newPlanReview(m)
 	var a answers
 	if r.readCluster(ctx) != nil || r.reviewBaseline(ctx, &a) != nil || r.addDrift(ctx, a) != nil {
-		return nil, false
+		return audit.Previews{}, false
 	}
-	return r.Found.Drift, true
+	return r.Found, true
 }
 
 // todaysSpec is the subject of a baseline's preview.

@@ -20,7 +20,10 @@ import (
 
 // addDrift reports the changes of some answers. For each that blocks and is not accepted, it looks for a fix that kOps confirms.
 func (r *planReview) addDrift(ctx context.Context, a answers) error {
-	changes, err := r.separateChosenEdits(ctx, r.changes(a), a)
+	r.Found.KeyProblems = r.keyProblems(a)
+	isKeyProblem := func(c drift.Change) bool { return c.WritesKey() || c.CreatesVolume() }
+
+	changes, err := r.separateChosenEdits(ctx, slices.DeleteFunc(r.changes(a), isKeyProblem), a)
 	if err != nil {
 		return err
 	}
@@ -53,6 +56,15 @@ func (r *planReview) addDrift(ctx context.Context, a answers) error {
 	}
 	r.blockers, r.addons = blockers, r.reviewer.addons
 	return nil
+}
+
+// keyProblems returns those that either preview shows. kOps writes keys even while it generates Terraform's files, but no volumes.
+func (r *planReview) keyProblems(a answers) []audit.KeyProblem {
+	changes := slices.Concat(a.migration.Changes, a.baseline.Changes)
+	if r.Plan.Problem.Via == plan.Terraform {
+		changes = slices.DeleteFunc(changes, drift.Change.CreatesVolume)
+	}
+	return drift.KeyProblems(changes)
 }
 
 func driftOf(c drift.Change) audit.Drift {

@@ -106,7 +106,7 @@ func (c *Cluster) configBase(group string) string {
 	return c.Features.Spec.Cluster.At("configBase").Text()
 }
 
-// objectIndex finds objects of a cluster by listing their folders: Muster never reads keys or secrets, and its IAM policy denies it.
+// objectIndex finds objects of a cluster by listing their folders: an audit never reads keys or secrets, and its IAM policy denies it.
 type objectIndex struct {
 	cluster *Cluster
 	folders map[string]listing // by top-level folder
@@ -139,7 +139,9 @@ func (x objectIndex) findBootObjects(ctx context.Context, group string) (result 
 		}
 		found, err := x.exists(ctx, path)
 		if err == nil && !found && o.LegacyURL != "" {
-			found, err = x.exists(ctx, strings.TrimPrefix(o.LegacyURL, folder))
+			if found, err = x.exists(ctx, strings.TrimPrefix(o.LegacyURL, folder)); found {
+				result.Legacy = append(result.Legacy, o)
+			}
 		}
 		switch {
 		case errors.Is(err, store.ErrDenied):

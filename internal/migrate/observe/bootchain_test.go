@@ -182,6 +182,22 @@ func TestControlPlaneDoesNotJoinWithoutAnObjectThatItReadsAtBoot(t *testing.T) {
 	}
 }
 
+func TestAKeysetThatHasOnlyItsFormerNameIsABlocker(t *testing.T) {
+	const former = "pki/private/ca/keyset.yaml"
+
+	c := withBootChain(t, map[string]string{caKeyset: "", former: "key"}, &faultyStore{})
+	_, findings := auditBootChain(t, c, nil)
+	if want := "copy s3://state/lyra.k8s.local/" + former + " to s3://state/lyra.k8s.local/" + caKeyset; !strings.Contains(findings, want) {
+		t.Errorf("findings: %s", findings)
+	}
+	wantBlocker(t, c, "MU733")
+
+	// kOps leaves the former object in place when it renames a keyset.
+	if _, findings := auditBootChain(t, withBootChain(t, map[string]string{former: "key"}, &faultyStore{}), nil); findings != "" {
+		t.Errorf("with both names: %s", findings)
+	}
+}
+
 func TestChannelAheadOfItsManifestsIsABlocker(t *testing.T) {
 	c := withBootChain(t, map[string]string{controllerKey: controllerManifest("kops-controller:1.35.1"), limitRangeKey: ""}, &faultyStore{})
 	v, why := c.CheckNewNodesJoin(t.Context())

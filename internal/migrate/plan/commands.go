@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -34,7 +35,7 @@ func (p *Problem) Commands(id StepID, w Workspace) []string {
 
 // kopsUpdateLine returns a kops update as the operator would type it.
 func (p *Problem) kopsUpdateLine(u Update) string {
-	line := shell.Command("kops %s", u.With(p.LifecycleOverrides).Args(p.Cluster)).String()
+	line := shell.Command("kops %s", kops.ProtectArgs(u.With(p.LifecycleOverrides).Args(p.Cluster))).String()
 	if u.Downgrade {
 		return "with your previous kOps (--kops-before): " + line
 	}

@@ -77,6 +77,7 @@ func (p *Problem) applyScript(w Workspace, id StepID, patch bool) shell.Script {
 
 // generateScript returns the command with which kOps writes the files that a step applies.
 func generateScript(w Workspace, id StepID) shell.Script {
+	w.LifecycleOverrides = kops.ProtectKeys(w.LifecycleOverrides)
 	generate := func(binary string) shell.Line {
 		return w.WithKops(binary).KopsUpdate().Add("--create-kube-config=false --target=terraform --out=%s", w.Dir)
 	}

@@ -13,5 +13,5 @@ func (r *Runner) checkRecords(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	_, err := r.env.ReadEtcdMark(ctx)
-	return cmp.Or(err, kopsupdate.CheckRecord(ctx, r.env), loadbalancer.CheckRecord(ctx, r.env))
+	return cmp.Or(err, r.env.CheckKeysRecord(ctx), kopsupdate.CheckRecord(ctx, r.env), loadbalancer.CheckRecord(ctx, r.env))
 }

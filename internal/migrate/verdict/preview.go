@@ -56,8 +56,8 @@ func (v *Verdict) AddDriftOfFixes(ctx context.Context, seen *observe.Cluster, o 
 	}
 	defer done()
 
-	if drift, ok := change.ReviewToday(ctx, m); ok { // a refusal of the spec is likely one of the blockers
-		v.Input.Inspection.Previews.Drift = drift
+	if found, ok := change.ReviewToday(ctx, m); ok { // a refusal of the spec is likely one of the blockers
+		v.Input.Inspection.Previews.Drift, v.Input.Inspection.Previews.KeyProblems = found.Drift, found.KeyProblems
 		v.audit(seen, accepted)
 	}
 }

@@ -29,6 +29,7 @@ func (s *Site) Kops(ctx context.Context, version string, args ...string) error {
 	switch line := strings.Join(args, " "); {
 	case strings.HasPrefix(line, "update cluster "):
 		flags.Bool("create-kube-config", true, "")
+		flags.String("lifecycle-overrides", "", "") // a site has no keys or volumes
 		downgrade := flags.Bool("allow-kops-downgrade", false, "")
 		if err := flags.Parse(args[2:]); err != nil || !*yes {
 			return err

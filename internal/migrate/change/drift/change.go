@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/audit"
@@ -109,7 +108,7 @@ func (c Change) ThreatensData() bool {
 	}
 
 	r := c.Resource
-	holdsData := slices.Contains([]string{"EBSVolume", "Disk", "Volume", "Keypair", "Secret"}, r.Type)
+	holdsData := kops.IsVolumeTask(r.Type) || kops.IsKeyTask(r.Type)
 	replacesData := holdsData && r.Action != preview.Modify
 	return replacesData || strings.HasPrefix(r.Name, "etcd-cluster-spec-")
 }

@@ -29,7 +29,7 @@ func (c Cluster) Unexpected(migration preview.Result) (unexpected []Change) {
 		case closesGossipPorts(change), c.isOnlyLeasesRule(change.MayDelete(all)):
 			continue
 		case r.Action == preview.Create:
-			if !admitsNewClients(r, newBalancer) {
+			if !admitsNewClients(r, newBalancer) && !change.WritesKey() && !change.CreatesVolume() {
 				continue
 			}
 		case newBalancer && f.Name == "LoadBalancers" && !c.detachesOtherBalancer(f):

@@ -32,6 +32,9 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 		e.shown = nil
 	}
 
+	if err := e.env.CheckKeys(ctx); err != nil {
+		return err
+	}
 	if err := e.env.CheckEtcdKeptItsData(ctx, s); err != nil {
 		return err
 	}

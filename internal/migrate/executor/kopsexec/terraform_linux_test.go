@@ -346,7 +346,7 @@ func TestARollbackGeneratesWithTheOldKopsAndAttachesAgainEvenIfItFails(t *testin
 		if err := a.Do(t.Context(), func(string) {}); err != nil || s.attached != 2 {
 			t.Errorf("it has attached %d times: %v", s.attached, err)
 		}
-		if want := "1.35.2 update cluster --name lyra.k8s.local --create-kube-config=false --target=terraform --out=" + s.config.Dir + " --allow-kops-downgrade"; s.generated[0] != want {
+		if want := "1.35.2 update cluster --name lyra.k8s.local --create-kube-config=false " + protectsKeys + " --target=terraform --out=" + s.config.Dir + " --allow-kops-downgrade"; s.generated[0] != want {
 			t.Errorf("it ran kOps %s; want %s", s.generated[0], want)
 		}
 	})

@@ -5,8 +5,9 @@
 //
 //   - previews it first, and stops at a change that package shown does not know,
 //   - saves each object in the cluster whose edits it would undo, for the operator or for package keptedits,
-//   - keeps the AMIs and the images' digests as they were when the run began, and
-//   - passes the lifecycle overrides of the cluster and of the operator.
+//   - keeps the AMIs and the images' digests as they were when the run began,
+//   - passes the lifecycle overrides of the cluster and of the operator, and
+//   - verifies that the keysets, the secrets and etcd's volumes are the same afterwards.
 package kopsupdate
 
 import (
@@ -98,6 +99,9 @@ func (u Update) Preview(ctx context.Context, edits preview.Edits, logf func(stri
 		ctx, cancel = context.WithTimeout(ctx, outagePreviewTimeout)
 		defer cancel()
 	}
+	if err := u.Env.CheckKeys(ctx); err != nil { // the preview would take a changed key for a change that the operator can allow
+		return p, err
+	}
 	if p.seen, err = u.Env.ObserveCloud(ctx); err != nil {
 		return p, err
 	}
@@ -111,6 +115,7 @@ func (u Update) Preview(ctx context.Context, edits preview.Edits, logf func(stri
 		return p, explainFailedReview(err)
 	}
 
+	p.leaveOutVolumes(logf)
 	if u.Rollback {
 		err = p.keepWhatTheMigrationHasKept(ctx)
 	}
@@ -159,6 +164,7 @@ func (p Previewed) Apply(ctx context.Context, logf func(string)) error {
 
 func (p Previewed) apply(ctx context.Context, logf func(string)) error {
 	p.logPendingChanges(logf)
+	p.Kops = p.kopsForVolumes()
 	_, err := p.run(ctx, p.Args(), p.reviewer.MayLackDigest, logf)
 	return err
 }
@@ -223,12 +229,13 @@ func (u Update) run(ctx context.Context, args []string, mayLackDigest func(strin
 		undigested, err = u.Kops.RunUpdate(ctx, args, mayLackDigest, logf)
 		return u.Env.StoreFailureOutput(ctx, err)
 	}
-	err = withPinnedImages(ctx, u.Env, before, logf, func() error {
+	update := func() error {
 		if u.Env.ViaTerraform() { // kOps only writes files
 			return runKops()
 		}
 		return reconcile.RunUpdate(ctx, runKops)
-	})
+	}
+	err = withPinnedImages(ctx, u.Env, before, logf, func() error { return u.Env.GuardKeys(ctx, logf, update) })
 	deleteErr := u.deleteEqualVersions(ctx, before, logf) // an update that fails may have added versions, too
 	if err == nil {
 		err = deleteErr

@@ -53,6 +53,11 @@ func mayLackDigest(ctx context.Context, env *step.Env) (func(image string) bool,
 // Check fails if the update would make a change that the operator has neither seen nor allowed. It adds the others to the record, so
 // that a later update may complete them, and a rollback undo them. It also fails unless it has saved each object whose edits would be lost.
 func (p Previewed) Check(ctx context.Context, logf func(string)) error {
+	if problems := drift.KeyProblems(p.Changes); len(problems) > 0 { // which --allow-change does not lift
+		first := problems[0]
+		return fmt.Errorf("nothing was updated, because of %s: %s; %s", first.Resource, first.Observed(), first.Fix())
+	}
+
 	record, unseen, err := p.compare(ctx)
 	if err != nil {
 		return err

@@ -48,6 +48,7 @@ func (b balancer) creationInstructions(c *cluster.Cluster) string {
 		return "create it with the commands of this step, which a dry run lists: " + b.env.Shell.Muster("reconcile cluster").String()
 	}
 	t := b.env.ShellWithPreviousKops()
+	t.LifecycleOverrides = kops.ProtectData(t.LifecycleOverrides)
 	edit := t.Kops("edit cluster").Add("%s", c.BalancerEdit())
 	run := "with the kOps version that last updated the cluster, run: " + shell.Chain(edit, t.KopsUpdate().Add("--create-kube-config=false --yes")).String()
 	return strings.Join(append(c.BalancerCaveats(b.env.Problem.From, true), run), "; ")

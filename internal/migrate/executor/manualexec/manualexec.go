@@ -113,10 +113,14 @@ func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) []string 
 	return e.cfg.Advise(ctx, s)
 }
 
-// PrepareStep fails if etcd has lost data or has no new backup, or if a webhook would keep a new control-plane node from working.
+// PrepareStep fails if a keyset has changed, if etcd has lost data or has no new backup, or if a webhook would keep a new control-plane
+// node from working.
 func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(string)) error {
 	if e.cfg.Env == nil {
 		return nil
+	}
+	if err := e.cfg.Env.CheckKeys(ctx); err != nil {
+		return err
 	}
 	if err := e.cfg.Env.CheckEtcdKeptItsData(ctx, s); err != nil {
 		return err
@@ -303,6 +307,12 @@ func (e *Executor) nodeCheck(s plan.Planned) (condition string, check func(conte
 
 // describeMissing lists the changes of a step that the cluster does not show yet; empty if there are none.
 func (e *Executor) describeMissing(ctx context.Context, s plan.Planned) (string, error) {
+	if e.cfg.Env != nil { // kOps can write a key while the operator generates the files
+		if err := e.cfg.Env.CheckKeys(ctx); err != nil {
+			return "", err
+		}
+	}
+
 	w, err := e.ObserveCluster(ctx)
 	if err != nil {
 		return "", err

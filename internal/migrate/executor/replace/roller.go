@@ -67,11 +67,29 @@ func (r *Replacer) newRoller(s plan.Planned, sup reconcile.Supervisor, j roll.Jo
 	return &roller{Roll: roll.New(c), replacer: r, env: r.env, sup: sup, run: run, cluster: observer}
 }
 
-// Run repairs what an interrupted process left (group sizes), checks what new nodes need, and replaces the outdated ones.
+// Run replaces the outdated nodes, unless a key has changed.
 func (r *roller) Run(ctx context.Context) error {
 	if r.env.Kube == nil {
 		return step.ErrNoKube
 	}
+	if err := retry.Call(ctx, func() error { return r.env.CheckKeys(r.sup.Recording(ctx)) }); err != nil {
+		return err
+	}
+
+	err := r.prepareAndRoll(ctx)
+	if err == nil || r.env.OnAWS() {
+		return err
+	}
+
+	// kops delete instance runs in a goroutine of its own, which cannot record that it has changed a key.
+	if changed := r.env.CheckKeys(r.sup.Recording(context.WithoutCancel(ctx))); errors.Is(changed, step.ErrKeysChanged) {
+		return changed
+	}
+	return err
+}
+
+// prepareAndRoll repairs what an interrupted process left (group sizes), checks what new nodes need, and replaces the outdated ones.
+func (r *roller) prepareAndRoll(ctx context.Context) error {
 	if err := r.restoreGroupSizes(ctx); err != nil {
 		return err
 	}

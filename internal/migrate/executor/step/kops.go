@@ -50,13 +50,19 @@ func (e *Env) OldKopsCommand(args []string) shell.Line {
 // RunLastKops runs [Env.RequireLastKops]. Every command with --yes may update the cluster, even kops delete instance.
 func (e *Env) RunLastKops(ctx context.Context, w Snapshot, logf func(string), args ...string) error {
 	k, err := e.RequireLastKops(w)
-	if err == nil && slices.Contains(args, "--yes") {
-		err = e.Etcd().CheckUpdate(ctx)
-	}
 	if err != nil {
 		return err
 	}
-	return e.StoreFailureOutput(ctx, k.Run(ctx, args, logf))
+
+	run := func() error { return e.StoreFailureOutput(ctx, k.Run(ctx, args, logf)) }
+	if !slices.Contains(args, "--yes") {
+		return run()
+	}
+
+	if err := e.Etcd().CheckUpdate(ctx); err != nil {
+		return err
+	}
+	return e.GuardKeys(ctx, logf, run)
 }
 
 // RequireLastKops returns the kOps version that last updated the cluster, for a command that may create machines. That renders every

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -59,7 +61,8 @@ func (a *Applier) apply(ctx context.Context, s plan.Planned, log func(string)) e
 		return err
 	}
 	log(binary.Command("apply").String() + "   (the saved plan)")
-	return reconcile.RunUpdate(ctx, func() error { return a.env.StoreFailureOutput(ctx, saved.Apply(ctx, log)) })
+	applySaved := func() error { return a.env.StoreFailureOutput(ctx, saved.Apply(ctx, log)) }
+	return a.env.GuardKeys(ctx, log, func() error { return reconcile.RunUpdate(ctx, applySaved) })
 }
 
 // saveEdits saves the objects in the cluster whose edits a step would undo.
@@ -166,10 +169,22 @@ func checkSavedPlan(dir *terraform.Dir, shown []byte, part terraform.Step, log f
 	for _, p := range result.Problems {
 		log("refused: " + p.String())
 	}
+	if c, found := lists.Find(result.Changes, replacesEtcdVolume); found { // which --allow-change does not lift
+		return nil, fmt.Errorf("nothing was applied, because the Terraform plan would %s %s, a volume of etcd; "+
+			"make the Terraform state and the spec match the volume that etcd uses, then resume", c.Action, c.Address)
+	}
 	if err := result.Err(); err != nil {
 		return nil, fmt.Errorf("nothing was applied, because Muster refused the Terraform plan: %w; %s", err, refusalAdvice(result.Problems))
 	}
 	return changed, nil
+}
+
+// etcdVolume matches the address that kOps gives a volume of etcd, which is named MEMBER.etcd-CLUSTER.NAME.
+var etcdVolume = regexp.MustCompile(`(^|\.)aws_ebs_volume\.[\w-]+-etcd-`)
+
+// replacesEtcdVolume reports whether a change creates or destroys a volume of etcd.
+func replacesEtcdVolume(c terraform.ResourceChange) bool {
+	return etcdVolume.MatchString(c.Address) && slices.Contains([]string{terraform.Create, terraform.Delete, terraform.Replace}, c.Action)
 }
 
 // refusalAdvice says what to do about the problems of a plan that was just made from freshly generated files.

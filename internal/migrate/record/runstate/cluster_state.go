@@ -14,6 +14,7 @@ type ClusterState string
 // The states. [ClusterState.String] describes each.
 const (
 	EtcdDataLost         ClusterState = "etcd-data-lost"
+	KeysChanged          ClusterState = "keys-changed"
 	APIDown              ClusterState = "api-down"
 	APIUnreachable       ClusterState = "api-unreachable"
 	EtcdDown             ClusterState = "etcd-down"
@@ -30,8 +31,8 @@ const (
 // ClusterStates returns all states, the worst first.
 func ClusterStates() []ClusterState {
 	return []ClusterState{
-		EtcdDataLost, APIDown, APIUnreachable, EtcdDown, ControlPlaneDegraded, NodesClosed, WorkersCannotJoin, UpdateIncomplete,
-		WorkloadDown, PodsReleased, ManualStep, Stable,
+		EtcdDataLost, KeysChanged, APIDown, APIUnreachable, EtcdDown, ControlPlaneDegraded, NodesClosed, WorkersCannotJoin,
+		UpdateIncomplete, WorkloadDown, PodsReleased, ManualStep, Stable,
 	}
 }
 
@@ -46,6 +47,7 @@ func (s ClusterState) IsUrgent() bool { return s != ManualStep && s != Stable }
 func (s ClusterState) String() string {
 	return map[ClusterState]string{
 		EtcdDataLost:         "etcd has lost data, and every write makes that harder to repair",
+		KeysChanged:          "a key, a secret or a volume of etcd has changed, so a new node may not work with the running ones",
 		APIDown:              "the API was down when Muster last checked, although pods on workers keep running",
 		APIUnreachable:       "the API did not answer when Muster last checked, so it may be down",
 		EtcdDown:             "the API server could not reach etcd when Muster last checked, so requests fail",

@@ -117,6 +117,8 @@ func (r Record) Stop(outage *journal.Outage, now time.Time) Stop {
 		s.First = "Perform that step, and continue. If you have begun it, finish it now."
 	case s.Cluster == EtcdDataLost:
 		s.First = "Take a snapshot of each etcd volume, and stop everything that writes to the cluster. Then see: muster explain MU717"
+	case s.Cluster == KeysChanged:
+		s.First = "Pause the autoscaler, and replace no node. Undo the change, and " + goOn + " now. See: muster explain MU733"
 	case s.Cluster == WorkersCannotJoin:
 		s.First = "Pause the autoscaler, so that it removes no working node. Then fix the cause, and " + goOn + " now."
 	case s.Cluster == WorkloadDown && len(s.Workloads) > 1:

@@ -32,9 +32,12 @@ func (e *RunError) Error() string {
 
 func (e *RunError) Unwrap() error { return e.Err }
 
-var errDenied = errors.New("interrupted, because a permission is missing")
+var (
+	errDenied    = errors.New("interrupted, because a permission is missing")
+	errProtected = errors.New("interrupted, because kOps does not find an object as it should be, and may not write it")
+)
 
-// maxDenials is how often a task may be denied while no other task completes. kOps retries every ten seconds for ten
+// maxDenials is how often a task may be denied, by the cloud or by a lifecycle override, while no other task completes. kOps retries every ten seconds for ten
 // minutes. Half a minute lets a new permission propagate, and a run that ends too soon can be repeated.
 const maxDenials = 4
 
@@ -43,15 +46,18 @@ var (
 	klogHeader = regexp.MustCompile(`^[IWEF]\d{4} \d\d:\d\d:\d\d\.\d+ +\d+ [^]]+\] `)
 	tasksDone  = regexp.MustCompile(`^Tasks: (\d+) done / (\d+) total`)
 	taskDenied = regexp.MustCompile(`^error running task "([^"]+)" .* api error ((?:UnauthorizedOperation|AccessDenied).*)`)
+	// taskProtected is the error of a task that its lifecycle keeps from writing (upup/pkg/fi/context.go, Render).
+	taskProtected = regexp.MustCompile(`^error running task "([^"]+)" .*: lifecycle set to ExistsAndValidates, but (.*)`)
 )
 
 // diagnosis collects from kops's output why it fails.
 type diagnosis struct {
-	done    string         // see [RunError]
-	denials map[string]int // by task, since done changed
-	denial  string         // of a task that has had maxDenials
-	fatal   string         // its panic, or the error that it ended with
-	last    string
+	done     string         // see [RunError]
+	denials  map[string]int // by task, since done changed
+	denial   string         // of a task that has had maxDenials
+	hopeless error          // why that is a reason to interrupt kops
+	fatal    string         // its panic, or the error that it ended with
+	last     string
 }
 
 func (d *diagnosis) recordFailureCluesFromLine(line string) {
@@ -69,10 +75,20 @@ func (d *diagnosis) recordFailureCluesFromLine(line string) {
 			d.done, d.denials = done, make(map[string]int)
 		}
 	}
-	if m := taskDenied.FindStringSubmatch(line); m != nil && d.done != "" {
-		if d.denials[m[1]]++; d.denials[m[1]] == maxDenials {
-			d.denial = m[1] + ": " + m[2]
-		}
+	if m := taskDenied.FindStringSubmatch(line); m != nil {
+		d.countDenial(m[1], m[2], errDenied)
+	}
+	if m := taskProtected.FindStringSubmatch(line); m != nil {
+		d.countDenial(m[1], m[2], errProtected)
+	}
+}
+
+func (d *diagnosis) countDenial(task, reason string, kind error) {
+	if d.done == "" {
+		return
+	}
+	if d.denials[task]++; d.denials[task] == maxDenials {
+		d.denial, d.hopeless = task+": "+reason, kind
 	}
 }
 

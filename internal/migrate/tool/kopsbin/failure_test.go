@@ -23,9 +23,13 @@ func TestKopsFailureIsReportedInOneLine(t *testing.T) {
 	done := func(n int) string {
 		return fmt.Sprintf("I1218 17:39:36.163321    1821 executor.go:113] Tasks: %d done / 110 total; 1 can run\n", n)
 	}
+	const missing = `W0108 19:00:00.000000    1 executor.go:141] error running task "Keypair/kubernetes-ca" (9m59s remaining to succeed): ` +
+		"lifecycle set to ExistsAndValidates, but object was not found\n"
 	for _, tt := range []struct{ name, output, want string }{
 		{"a permission that stays away is not waited for", strings.Repeat(done(94)+denied, 60) + gaveUp,
 			"interrupted, because a permission is missing: LaunchTemplate/nodes: " + denial + rest},
+		{"nor is a key that stays away", strings.Repeat(done(94)+missing, 60) + gaveUp,
+			"interrupted, because kOps does not find an object as it should be, and may not write it: Keypair/kubernetes-ca: object was not found" + rest},
 		{"it goes on while other tasks do", done(43) + denied + done(66) + denied + done(91) + denied + done(94) + denied + gaveUp, "exit status 1: no luck" + rest},
 		{"the cause comes after more than is kept", strings.Repeat(done(94), maxKept/len(done(94))+2) + gaveUp, "exit status 1: no luck" + rest},
 		{"a panic without its stack", "panic: Error parsing version\n\ngoroutine 1 [running]:\n", "exit status 1: it panicked: Error parsing version"},

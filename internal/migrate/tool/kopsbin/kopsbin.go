@@ -1,7 +1,7 @@
 // Package kopsbin finds the operator's kops binary and runs it.
 //
-// It does not know what a command does to a cluster. kops is started directly, never through a shell. Its output is
-// bounded and redacted, and a failure is summarized in one line.
+// kops is started directly, never through a shell. Every update gets the lifecycle overrides that protect the cluster's keys, secrets and
+// etcd volumes, whatever its caller passes. The output is bounded and redacted, and a failure is summarized in one line.
 package kopsbin
 
 import (
@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/tool/subprocess"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -29,18 +30,20 @@ type Kops struct {
 	// Kubeconfig is passed as KUBECONFIG. `kops update cluster` reads the control plane's version through the context with the
 	// cluster's name (v1.36.2:cmd/kops/update_cluster.go, checkControlPlaneRunningVersion). Default: that of the environment.
 	Kubeconfig string
+	// Unprotected are the types of etcd's volumes that an update may write. Default none.
+	Unprotected []string
 	// Start runs the binary until it exits, and writes its output to out. Required. [Opener.Find] sets it to use package
 	// subprocess, so that on Linux kops does not outlive this process, although the cluster's lock does until it
 	// expires.
 	Start func(ctx context.Context, args []string, out io.Writer) error
 }
 
-// Command returns a command line as it is typed into a shell. A nil Kops, which a dry run may have, is called kops.
+// Command returns the command line that [Kops.Run] runs, as it is typed into a shell. A nil Kops, which a dry run may have, is called kops.
 func (k *Kops) Command(args []string) shell.Line {
 	if k == nil {
-		return shell.Command("kops %s", args)
+		k = &Kops{Path: "kops"}
 	}
-	return shell.Command("%s %s", k.Path, args)
+	return shell.Command("%s %s", k.Path, kops.ProtectArgs(args, k.Unprotected...))
 }
 
 // LogPrefix begins each logged line that is output of kops, and not Muster's own.
@@ -59,11 +62,11 @@ func (k *Kops) run(ctx context.Context, args []string, logf, watch func(line str
 	var d diagnosis
 	out := &lineWriter{logf: func(line string) { logf(LogPrefix + line) }, onLine: func(line string) {
 		watch(line)
-		if d.recordFailureCluesFromLine(line); d.denial != "" {
-			giveUp(errDenied)
+		if d.recordFailureCluesFromLine(line); d.hopeless != nil {
+			giveUp(d.hopeless)
 		}
 	}}
-	err := k.Start(running, args, out)
+	err := k.Start(running, kops.ProtectArgs(args, k.Unprotected...), out)
 	out.flush()
 	switch {
 	case err == nil:
