@@ -60,3 +60,18 @@ func (s Spec) EtcdMemberOf(etcdName, group string) string {
 	}
 	return ""
 }
+
+// GroupOfEtcdManagerLeader returns the instance group of the member of main with the lowest name, whose etcd-manager leads while it is up
+// (kubernetes-sigs/etcd-manager v3.0.20260707:pkg/controller/controller.go:210). It is empty if the spec has no such member.
+func (s Spec) GroupOfEtcdManagerLeader() (group string) {
+	lowest := ""
+	for _, etcd := range s.Cluster.At("etcdClusters").Items() {
+		for _, m := range etcd.At("etcdMembers").Items() {
+			name := m.At("name").Text()
+			if etcd.At("name").Text() == "main" && (lowest == "" || name < lowest) {
+				lowest, group = name, m.At("instanceGroup").Text()
+			}
+		}
+	}
+	return group
+}

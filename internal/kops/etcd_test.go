@@ -23,3 +23,11 @@ func TestLacksEtcd(t *testing.T) {
 		}
 	}
 }
+
+func TestTheMemberOfMainWithTheLowestNameLeads(t *testing.T) {
+	spec := specWith(t, `etcdClusters: [{name: events, etcdMembers: [{name: a, instanceGroup: other}]},
+		{name: main, etcdMembers: [{name: c, instanceGroup: first}, {name: b, instanceGroup: second}, {name: d, instanceGroup: third}]}]`, "")
+	if got := spec.GroupOfEtcdManagerLeader(); got != "second" {
+		t.Errorf("got %q", got)
+	}
+}

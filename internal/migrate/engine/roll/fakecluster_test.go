@@ -53,6 +53,7 @@ type fakeCluster struct {
 type group struct {
 	name         string
 	controlPlane bool
+	goesLast     bool
 	desired      int
 	budget       limit.Budget
 	noCapacity   bool // it launches nothing
@@ -243,7 +244,7 @@ func (w *fakeCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	}
 	for _, g := range w.groups {
 		w.fill(g)
-		seen := roll.Group{Name: g.name, ControlPlane: g.controlPlane, Desired: g.desired, Budget: g.budget}
+		seen := roll.Group{Name: g.name, ControlPlane: g.controlPlane, GoesLast: g.goesLast, Desired: g.desired, Budget: g.budget}
 		for _, m := range g.machines {
 			i := m.Instance
 			if m.registered() && !w.otherAPI {

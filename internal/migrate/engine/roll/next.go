@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
@@ -231,7 +232,7 @@ func (s *scheduler) candidates(groups []*groupScheduler) (all []candidate) {
 }
 
 // compareCandidates orders workers by group, the largest first because it takes longest. It orders control-plane nodes by their
-// addresses as text, in descending order.
+// addresses as text, in descending order, unless a group has to go last.
 //
 // A control-plane node that still gossips resolves api.internal to all old addresses, in the ascending order in which
 // protokube writes them (kOps v1.35.1, protokube/pkg/gossip/dns/hosts/hosts.go:178), and nobody updates that list during
@@ -239,7 +240,7 @@ func (s *scheduler) candidates(groups []*groupScheduler) (all []candidate) {
 // the first address works for as long as any node uses it.
 func (s *scheduler) compareCandidates(a, b candidate) int {
 	if s.ControlPlane {
-		return cmp.Compare(b.instance.Addr, a.instance.Addr)
+		return cmp.Or(lists.TrueFirst(b.group.GoesLast, a.group.GoesLast), cmp.Compare(b.instance.Addr, a.instance.Addr))
 	}
 
 	return cmp.Or(cmp.Compare(b.group.Desired, a.group.Desired), cmp.Compare(a.group.Name, b.group.Name), cmp.Compare(a.instance.ID, b.instance.ID))

@@ -59,6 +59,8 @@ func (f Failure) String() string { return f.Subject + " " + f.Reason }
 type Group struct {
 	Name         string
 	ControlPlane bool
+	// GoesLast puts a control-plane group's nodes after the others, unless they are broken.
+	GoesLast bool
 	// Desired is how many nodes it should have. For the control plane it is at least what the spec says.
 	Desired int
 	// Budget is what its spec's rollingUpdate allows.

@@ -137,6 +137,10 @@ var startingClusters = map[string]struct {
 			}
 		})
 	}},
+	"control-plane-group-goes-last": {surge, []int{1}, func(w *fakeCluster) {
+		w.outdateControlPlane()
+		w.groups[2].goesLast = true
+	}},
 	"drain-during-deregistration": {surge, []int{1}, func(w *fakeCluster) {
 		w.machine("i-03").Outdated, w.onlyAPITargets, w.deregistrationDelay = true, true, 92*time.Second
 	}},

@@ -205,6 +205,10 @@ func (c *rollCluster) addGroups(s *roll.Snapshot, inv *inventory) error {
 func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Policy, rolled bool) roll.Group {
 	group := roll.Group{Name: g.Name, ControlPlane: g.Role == cluster.RoleControlPlane, Desired: inv.DesiredSize(g)}
 	group.Budget = p.Budget(group.Desired, c.env.OnAWS())
+
+	// A new leader takes a backup at once, which spares the wait for one. Where nodes gossip, their addresses decide the order.
+	group.GoesLast = c.env.Problem.Upgrade && g.Name == inv.Features.Spec.GroupOfEtcdManagerLeader()
+
 	deregisters := c.env.OnAWS() || inv.Deregisterer() != nil
 	running := map[string]bool{}
 	for _, i := range g.Living() {
