@@ -132,13 +132,8 @@ func (c *Cluster) openBackupStore(ctx context.Context, state store.Store, etcd k
 	if url == "" {
 		return state, c.Spec.Name + "/backups/etcd/" + etcd.At("name").Text(), nil
 	}
-	if prefix, ok := strings.CutPrefix(url, root); ok {
-		return state, prefix, nil
-	}
-	if opener, ok := state.(store.BucketOpener); ok {
-		if other, err := opener.OpenBucket(ctx, url); !errors.Is(err, store.ErrUnsupported) {
-			return other, "", err
-		}
+	if st, prefix, err := store.Locate(ctx, state, url); !errors.Is(err, store.ErrUnsupported) {
+		return st, prefix, err
 	}
 	return nil, "", &unreachableError{fmt.Sprintf("they are outside the state store; check them with: etcd-manager-ctl --backup-store=%s list-backups", url)}
 }
