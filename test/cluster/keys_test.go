@@ -32,7 +32,8 @@ func TestFailedReadsLeaveTheKeysAlone(t *testing.T) {
 		s.migrateUntil("roll-control-plane")
 		s.rollBack()
 
-		flaky.wantSurvived(`kops-1.35 update cluster .*ClassicLoadBalancer`, `kops-1.36 update cluster`, `kops-1.35 update cluster .*--allow-kops-downgrade`)
+		const createsNLB = `^\S*kops-1.35 update cluster` // as the first command
+		flaky.wantSurvived(createsNLB, `kops-1.36 update cluster`, `kops-1.35 update cluster .*--allow-kops-downgrade`)
 		s.wantKeys(before)
 		s.wantNothingToDo(s.kopsBefore)
 	})
