@@ -243,6 +243,16 @@ var stops = map[string]struct {
 		"THIS IS URGENT: etcd has lost data, and every write makes that harder to repair.\n" +
 			"Take a snapshot of each etcd volume, and stop everything that writes to the\n  cluster. Then see:{{\\s+}}muster explain MU717\n", resume,
 	},
+	"a replaced key": {
+		plan.StepRollWorkers,
+		func(r *terminalRun) {
+			r.do(func(ctx context.Context) error {
+				r.must(reconcile.RecordState(ctx, runstate.KeysChanged, true))
+				return errors.New("the CA was overwritten")
+			})
+		},
+		anyHeadline, "THIS IS URGENT: a key, a secret or a volume of etcd has changed{{.*\n.*}}\nPause the autoscaler, and replace no node.", goOn,
+	},
 	"a manual step": {
 		plan.StepProve, func(r *terminalRun) {
 			r.action = reconcile.Action{ID: "names", What: "move the records", Manual: true, Gates: failingCheck("moved")}

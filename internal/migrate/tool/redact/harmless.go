@@ -34,6 +34,8 @@ func isHarmless(label, value string) bool {
 	switch trimmed := strings.TrimSpace(label); {
 	case fileOrErrorCode.MatchString(label):
 		return true
+	case label+value == "Secret=ExistsAndValidates": // a lifecycle override in the commands that the operator pastes
+		return true
 	case strings.EqualFold(trimmed, "bearer"):
 		return value == "token"
 	case !strings.HasSuffix(trimmed, ":"):

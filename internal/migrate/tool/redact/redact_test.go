@@ -78,6 +78,8 @@ func TestTheCauseOfAnErrorStaysAfterANameThatMentionsSecretsOrTokens(t *testing.
 		`look at secrets.k8s.local: throttled`,
 		`failed to get API token: operation error ec2imds: GetToken`,
 		`read secret: not found`,
+		`kops update cluster --lifecycle-overrides=Keypair=ExistsAndValidates,Secret=ExistsAndValidates,Disk=ExistsAndWarnIfChanges --yes`,
+		`kops update cluster --lifecycle-overrides Keypair=ExistsAndValidates,Secret=ExistsAndValidates --target=terraform`,
 		`invalid bearer token, service account token has expired`,
 		`up=http://token-metrics:9090|up|> 0`,
 		`Get "https://secretsmanager.us-east-1.amazonaws.com:443/": EOF`,
