@@ -29,7 +29,7 @@ func TestTheApprovalOfTheControlPlaneComesWithTheAgeOfTheBackup(t *testing.T) {
 		want(plan.StepScrub, "")
 		want(plan.StepRollControlPlane, "warning: etcd cluster main has no backup")
 		time.Sleep(time.Minute) // until etcd-manager's first attempt is over
-		s.editObject("backups/etcd/main/"+time.Now().UTC().Format(time.RFC3339)+"-000001/_etcd_backup.meta", "", "{}")
+		s.addBackup()
 		time.Sleep(6 * time.Minute)
 		want(plan.StepRollControlPlane, "the latest backup of etcd cluster main is 6 min old")
 	})
@@ -37,8 +37,11 @@ func TestTheApprovalOfTheControlPlaneComesWithTheAgeOfTheBackup(t *testing.T) {
 
 // backUpEtcd gives the cluster the etcd cluster main, with a backup.
 func (s *setup) backUpEtcd() {
-	s.markEtcdCreated("main")
-	s.editObject("config", "  subnets:", "  etcdClusters: [{name: main}]\n  subnets:")
+	s.withEtcd().addBackup()
+}
+
+// addBackup stores a backup of the etcd cluster main. The booter takes the later ones.
+func (s *setup) addBackup() {
 	s.editObject("backups/etcd/main/"+time.Now().UTC().Format(time.RFC3339)+"-000001/_etcd_backup.meta", "", "{}")
 }
 
