@@ -114,23 +114,23 @@ func ordinaryClusters() []untouched {
 		return func(*account) []string { return []string{old, new} }
 	}
 
-	return []untouched{
+	clusters := []untouched{
 		{name: "ordinary-default", file: file},
 		{name: "ordinary-calico", file: file, prepare: replace("cilium:\n      enableNodePort: true", "calico: {}")},
 		{name: "ordinary-classic", file: file, prepare: replace("class: Network", "class: Classic")},
 		{name: "ordinary-hybrid", file: file, hybridBy: func(a *account) *kopsbin.Kops { return a.kopsAfter }},
-		{name: "ordinary-hybrid-of-pinned-patch", file: file, hybridBy: pinnedKops},
 	}
+	if os.Getenv("KOPS_PATCH") != "" { // otherwise it would be the same as ordinary-hybrid
+		clusters = append(clusters, untouched{name: "ordinary-hybrid-of-pinned-patch", file: file, hybridBy: pinnedKops})
+	}
+	return clusters
 }
 
-// pinnedKops returns the kOps 1.36 that make has built, and skips the test if that also migrates.
+// pinnedKops returns the kOps 1.36 that make has built.
 func pinnedKops(a *account) *kopsbin.Kops {
 	path := filepath.Join(fixture.Env(a.T, "MUSTER_BIN"), "kops-"+kops.MigrationRelease.String())
 	k, err := kopsbin.FindRelease(a.Context(), path, a.kopsAfter.State, kops.MigrationRelease)
 	must(a.T, err)
-	if k.Version == a.kopsAfter.Version {
-		a.Skip("without KOPS_PATCH, this is the cluster ordinary-hybrid")
-	}
 	return k
 }
 

@@ -16,9 +16,9 @@ import (
 )
 
 // The operator has kept an edit of an add-on in the migration, and then types only what Muster prints.
-func TestAMigratedClusterIsUpgradedRolledBackAndUpgradedAgain(t *testing.T) {
+func TestManualUpgradesRollsBackAndUpgradesAgain(t *testing.T) {
 	fixture.UseRealKops(t)
-	s := emptyAccount(t, "prod.k8s.local")
+	s := emptyAccount(t, "atlas.k8s.local")
 	s.useClients()
 	s.Setenv("PATH", strings.Join([]string{os.Getenv("MUSTER_BIN"), fixture.Env(t, "KOPS_BINARIES"), os.Getenv("PATH")}, ":"))
 	s.Setenv("XDG_CACHE_HOME", t.TempDir())
@@ -38,6 +38,8 @@ func TestAMigratedClusterIsUpgradedRolledBackAndUpgradedAgain(t *testing.T) {
 	upgrade := s.findUpgradeCommand(s.approveTheCleanup("--accept=accept.yaml"))
 	migratedBy, migratedImages := s.observe().Version, s.addonImages()
 	launches := s.checkEditsAtEachLaunch(edits)
+
+	s.wantOutput(s.typeLine(4, "muster migrate atlas.k8s.local --to-kops 1.37"), "coredns", "keep: true")
 
 	before := instances(s.observe().Cloud)
 	s.typeLine(3, upgrade+" --yes")
