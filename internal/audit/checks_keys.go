@@ -45,12 +45,12 @@ func (p KeyProblem) Observed() string {
 func (p KeyProblem) Fix() string {
 	const apply = "apply that with the cluster's present kOps before you migrate"
 
-	switch {
-	case p.Kind == KeyRewritten:
+	switch p.Kind {
+	case KeyRewritten:
 		return "if you have replaced it yourself, " + apply + "; otherwise restore it from an earlier object version or a backup"
-	case p.Kind == KeySwitched:
+	case KeySwitched:
 		return "if you are rotating it, complete the rotation before you migrate; otherwise restore it from an earlier object version or a backup"
-	case p.Kind == VolumeMissing:
+	case VolumeMissing:
 		return "if it was lost, restore it from a backup; if its tags were changed, put them back; or else revert the edit of the spec that asks for it"
 	}
 	return "if the state store has it, a read has failed, so try again; if it was lost, restore it from an earlier object version or a backup; " +

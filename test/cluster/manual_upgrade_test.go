@@ -77,7 +77,7 @@ func TestManualUpgradesRollsBackAndUpgradesAgain(t *testing.T) {
 // findUpgradeCommand returns the command for the upgrade on a last screen.
 func (s *setup) findUpgradeCommand(screen string) string {
 	s.Helper()
-	command := regexp.MustCompile(`muster migrate .*--to-kops 1\.37.*`).FindString(strings.ReplaceAll(screen, "\\\n", ""))
+	command := regexp.MustCompile(`\bmuster migrate .*--to-kops 1\.37.*`).FindString(strings.ReplaceAll(screen, "\\\n", ""))
 	if command == "" || strings.Contains(screen, "kops reconcile") {
 		s.Fatalf("the last screen does not lead to Muster's upgrade:\n%s", screen)
 	}
