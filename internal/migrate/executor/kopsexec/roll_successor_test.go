@@ -91,16 +91,19 @@ func TestNoControlPlaneNodeIsTerminatedIfItsSuccessorCannotBoot(t *testing.T) {
 				t.Fatalf("%s: the control plane was %v and is %v", reason, before, now)
 			}
 		}
-		for _, key := range []string{"manifests/channels/kops-channels.yaml", "pki/private/service-account/keyset.yaml"} {
-			restore := s.removeObject(key)
-			wantStop(nil, "s3://kops-state/lyra.k8s.local/"+key)
-			restore()
-		}
+		const channels = "manifests/channels/kops-channels.yaml"
+		restore := s.removeObject(channels)
+		wantStop(nil, "s3://kops-state/lyra.k8s.local/"+channels)
+		restore()
+
+		restore = s.removeObject("pki/private/service-account/keyset.yaml")
+		s.wantStopWithoutLoss(f, nil, "service-account/keyset.yaml was deleted since the run began")
+		restore()
+
 		wantStop(withImage(cloud.Image{Unusable: "does not exist"}, nil), "ami-1 does not exist")
 		wantStop(withImage(cloud.Image{Name: "ubuntu/images/hvm-ssd/ubuntu-focal-20.04-amd64-server-20250624"}, nil), "Ubuntu 20.04")
 
 		// An object that disappears after the replacement has begun.
-		var restore func()
 		wantStop(spyOn(func(string, string) { restore = s.removeObject("manifests/etcd/main-control-plane-a.yaml") }), "main-control-plane-a.yaml")
 		restore()
 
