@@ -83,7 +83,7 @@ func (m *migration) printRun(ctx context.Context, run runstate.Record, readiness
 		tasks = append(tasks, m.copySpecChangesTask())
 	}
 
-	tasks = append(tasks, newTask(fmt.Sprintf("Switch your pipelines to kOps %s or later, and enable them again.", p.Release())))
+	tasks = append(tasks, newTask(fmt.Sprintf("Switch your pipelines to kOps %s or later, and enable them again.", p.MigratingKops())))
 	if notice := m.describeEtcdPin(ctx, m.store); notice != "" {
 		tasks = append(tasks, newTask(notice))
 	}
