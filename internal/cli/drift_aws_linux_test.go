@@ -35,7 +35,7 @@ func TestAWSMigrateIsReadyOnlyIfItKnowsWhatAnUpdateChanges(t *testing.T) {
 
 	d.downloadKops(`*SecurityGroupRule=ExistsAndWarnIfChanges*VPC=Ignore*|*VPC=Ignore*SecurityGroupRule=Exists*) echo No changes need to be applied;; update*) exit 1;;`)
 	d.edit(store.Paths(d.name).Group(d.workers().Name), `(?m)^spec:\n`, "spec:\n  securityGroupOverride: sg-1\n")
-	d.wantDryRun("", cli.ExitOK, "SecurityGroupRule=ExistsAndWarnIfChanges,VPC=Ignore --yes", "--lifecycle-overrides", "VPC=Ignore", "-v")
+	d.wantDryRun("", cli.ExitOK, "SecurityGroupRule=ExistsAndWarnIfChanges,VPC=Ignore,Keypair=ExistsAndValidates", "--lifecycle-overrides", "VPC=Ignore", "-v")
 
 	d.useOldImage() // whose fix is an update
 	d.wantDryRun(detaches, cli.ExitRefused, "Fix MU750 first")
