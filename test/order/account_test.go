@@ -58,7 +58,7 @@ type account struct {
 func create(t *testing.T, emulator string, v variant) *account {
 	a := emptyAccount(t, emulator, v.release())
 	a.createCluster(v.manifest(t))
-	a.update(a.kops135, plan.Update{})
+	a.updateAsOperator(a.kops135)
 	return a
 }
 
@@ -120,6 +120,18 @@ func (a *account) run(k *kopsbin.Kops, args ...string) {
 func (a *account) update(k *kopsbin.Kops, u plan.Update) {
 	a.Helper()
 	a.run(k, u.Args(a.cluster)...)
+}
+
+// updateAsOperator runs a plain kops update cluster. Unlike the updates of a run, that may create keys and volumes.
+func (a *account) updateAsOperator(k *kopsbin.Kops) {
+	a.Helper()
+	ctx, cancel := context.WithTimeout(a.Context(), kopsTimeout)
+	defer cancel()
+
+	var output strings.Builder
+	if err := k.Start(ctx, plan.Update{}.Args(a.cluster), &output); err != nil {
+		a.Fatalf("kOps %s has not updated the cluster: %v\n%s", k.Version, err, &output)
+	}
 }
 
 func (a *account) setDNSType(value string) {

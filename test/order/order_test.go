@@ -82,7 +82,7 @@ func TestThePlansUpdatesEqualOneUnlimitedUpdate(t *testing.T) {
 
 			reference := create(t, emulator, v)
 			reference.setDNSType("None")
-			reference.update(reference.kopsAfter, plan.Update{})
+			reference.updateAsOperator(reference.kopsAfter)
 			if diff := cmp.Diff(reference.describe(), got); diff != "" {
 				t.Errorf("(-one unlimited update +the plan's updates):\n%s", diff)
 			}

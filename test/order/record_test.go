@@ -17,7 +17,6 @@ import (
 	iamtypes "github.com/aws/aws-sdk-go-v2/service/iam/types"
 
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/fixture"
@@ -84,14 +83,14 @@ func (u untouched) build(a *account, last *kopsbin.Kops) {
 	if u.secret != "" {
 		a.run(a.kops135, "create", "secret", u.secret, "--name", a.cluster, "--filename", a.writeFile("secret.yaml", []byte("{}")))
 	}
-	a.update(a.kops135, plan.Update{})
+	a.updateAsOperator(a.kops135)
 	if u.edit = u.laterEdit; u.edit != nil {
 		_, manifest := u.readManifest(a.T, replacements)
 		a.run(a.kops135, "replace", "--filename", a.writeFile("cluster.yaml", manifest))
-		a.update(a.kops135, plan.Update{})
+		a.updateAsOperator(a.kops135)
 	}
 	if last != a.kops135 {
-		a.update(last, plan.Update{})
+		a.updateAsOperator(last)
 	}
 }
 
