@@ -14,7 +14,6 @@ import (
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/testing/trialtest"
 	"github.com/muster-dev/muster/internal/trial"
 )
@@ -31,7 +30,7 @@ func TestKopsCreatesTheCopiesThatDifferMost(t *testing.T) {
 			a := emptyAccount(t, emulator, kops.MigrationRelease)
 			a.cluster = copied.Name
 			a.run(a.kops135, "create", "--filename", a.writeFile("trial.yaml", copied.Manifest))
-			a.update(a.kops135, plan.Update{})
+			a.updateAsOperator(a.kops135)
 
 			a.wantRoutesOut()
 			a.wantAddressesAsAnnounced(copied.Quotas)
