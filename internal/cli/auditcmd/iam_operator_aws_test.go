@@ -102,6 +102,7 @@ func TestAWSThePolicyAllowsMustersRequests(t *testing.T) {
 	_, err = o.LaunchFailure(ctx, masters.ID)
 	must(err)
 	must(o.Retire(ctx, masters.ID, old))
+	must(o.RestoreHealthCheck(ctx, masters.ID))
 	must(o.Shrink(ctx, masters.ID))
 	before.Rules = []string{}
 	must(o.Unexpose(ctx, exposure, before))

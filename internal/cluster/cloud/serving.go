@@ -72,3 +72,37 @@ func isKopsBefore136OrUnknown(version string) bool {
 	release, err := kops.ParseRelease(version)
 	return err != nil || !release.Has(kops.ControllerHealthz)
 }
+
+// StrictCheckPath marks the health check that Muster gives the API's target groups while a control-plane node is replaced. By it, any later
+// process can restore kOps's. An API server that waits for etcd passes kOps's check, and fails this one.
+const StrictCheckPath = "/muster-handover"
+
+// PassingStrictCheck returns the instances that pass the check of [StrictCheckPath] behind each listener of the API. If there is any, an
+// API server that waits for etcd gets no requests. It returns none if one of those listeners has another check.
+func (o *Observation) PassingStrictCheck() (ids []string) {
+	lb, _ := o.APIBalancer()
+	isAPIServer := func(t Target) bool { return t.Port == kops.APIPort }
+
+	listeners, passed := 0, map[string]int{}
+	for _, l := range lb.Listeners {
+		if l.Port != kops.APIPort && !slices.ContainsFunc(l.Targets, isAPIServer) {
+			continue
+		}
+
+		listeners++
+		for _, t := range l.Targets {
+			if l.Check == "HTTPS "+StrictCheckPath && t.Health == TargetHealthy {
+				passed[t.ID]++
+			}
+		}
+	}
+
+	for id, n := range passed {
+		if n == listeners {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+
+	return ids
+}

@@ -34,7 +34,7 @@ func (p FakeAWS) EtcdVolumes(ctx context.Context) ([]cloud.EtcdVolume, error) {
 	return s.Volumes, err
 }
 
-// attachVolumes frees the volumes of instances that are gone. Each control-plane instance then attaches the first free volume of each
+// attachVolumes frees the volumes of instances that are gone. Each control-plane instance then attaches the first free volume in its zone of each
 // etcd cluster of which it has none (kubernetes-sigs/etcd-manager v3.0.20260707:pkg/volumes/mounter.go:303).
 func (s *FakeState) attachVolumes() {
 	for n := range s.Volumes {
@@ -43,11 +43,13 @@ func (s *FakeState) attachVolumes() {
 		}
 	}
 	for _, i := range s.Instances {
-		if s.Groups[s.group(i.Group)].Role != cluster.RoleControlPlane || s.RefusesVolumes {
+		g := s.Groups[s.group(i.Group)]
+		if g.Role != cluster.RoleControlPlane || s.RefusesVolumes {
 			continue
 		}
 		for n, v := range s.Volumes {
-			if v.Instance == "" && !slices.ContainsFunc(s.Volumes, func(own cloud.EtcdVolume) bool { return own.Instance == i.ID && own.Etcd == v.Etcd }) {
+			isInZone := v.Zone == "" || v.Zone == g.zone()
+			if v.Instance == "" && isInZone && !slices.ContainsFunc(s.Volumes, func(own cloud.EtcdVolume) bool { return own.Instance == i.ID && own.Etcd == v.Etcd }) {
 				s.Volumes[n].Instance = i.ID
 			}
 		}

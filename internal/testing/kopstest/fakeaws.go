@@ -51,6 +51,9 @@ type FakeState struct {
 	Volumes        []cloud.EtcdVolume `json:",omitempty"`
 	RefusesVolumes bool               `json:",omitempty"`
 
+	// StrictCheck is true from TightenHealthCheck until RestoreHealthCheck.
+	StrictCheck bool `json:",omitempty"`
+
 	TrueHealth bool `json:",omitempty"` // as the variable [TrueHealth]
 }
 
@@ -76,8 +79,6 @@ type FakeGroup struct {
 	EnlargedFrom int `json:",omitempty"`
 	// Replacing has the old instances from AddReplacement until RemoveSurplus. Size counts their replacements too.
 	Replacing []string `json:",omitempty"`
-	// StrictCheck is true from TightenHealthCheck until Shrink.
-	StrictCheck bool `json:",omitempty"`
 	// LaunchFailure keeps the group from launching instances, which it has tried FailedLaunches times. Only a test sets it.
 	LaunchFailure  string `json:",omitempty"`
 	FailedLaunches int    `json:",omitempty"`
@@ -266,6 +267,9 @@ func (p FakeAWS) Observe(ctx context.Context) (*cloud.Observation, error) {
 			check := "TCP"
 			if port == kops.ControllerPort { // v1.36.2:pkg/model/awsmodel/api_loadbalancer.go
 				check = "HTTPS /healthz"
+			}
+			if port == kops.APIPort && s.StrictCheck {
+				check = "HTTPS /muster-handover"
 			}
 			lb.Listeners = append(lb.Listeners, cloud.Listener{Port: port, Protocol: "TCP", Check: check, Targets: s.targets(b, port)})
 		}

@@ -130,9 +130,19 @@ func (p FakeAWS) Enlarge(ctx context.Context, group string) error {
 }
 
 // TightenHealthCheck implements step.Machines.
-func (p FakeAWS) TightenHealthCheck(ctx context.Context, group string) error {
+func (p FakeAWS) TightenHealthCheck(ctx context.Context, _ string) error {
+	return p.setStrictCheck(ctx, true)
+}
+
+// RestoreHealthCheck implements step.Machines.
+func (p FakeAWS) RestoreHealthCheck(ctx context.Context, _ string) error {
+	return p.setStrictCheck(ctx, false)
+}
+
+// setStrictCheck changes the target group that all groups of the control plane share.
+func (p FakeAWS) setStrictCheck(ctx context.Context, isStrict bool) error {
 	return p.Change(ctx, func(s *FakeState) error {
-		s.Groups[s.group(group)].StrictCheck = true
+		s.StrictCheck = isStrict
 		return nil
 	})
 }
@@ -140,7 +150,7 @@ func (p FakeAWS) TightenHealthCheck(ctx context.Context, group string) error {
 // Withhold implements step.Machines.
 func (p FakeAWS) Withhold(ctx context.Context, id string) (leftAPI bool, _ error) {
 	s, err := p.Read(ctx)
-	if i := s.instance(id); err != nil || i == nil || s.Groups[s.group(i.Group)].StrictCheck {
+	if err != nil || s.instance(id) == nil || s.StrictCheck {
 		return false, err
 	}
 	return true, p.StopTraffic(ctx, id)
@@ -160,7 +170,7 @@ func (p FakeAWS) Retire(ctx context.Context, group, id string) error {
 // Shrink implements step.Machines.
 func (p FakeAWS) Shrink(ctx context.Context, group string) error {
 	return p.changeGroup(ctx, group, func(_ *FakeState, g *FakeGroup) {
-		g.Size, g.EnlargedFrom, g.StrictCheck = cmp.Or(g.EnlargedFrom, g.Size), 0, false
+		g.Size, g.EnlargedFrom = cmp.Or(g.EnlargedFrom, g.Size), 0
 	})
 }
 

@@ -81,7 +81,7 @@ func (o *Operator) Retire(ctx context.Context, group, id string) (err error) {
 	return o.Terminate(ctx, id)
 }
 
-// Shrink gives an enlarged group its former settings and health checks, and changes no other group. The caller retires the surplus instance first.
+// Shrink gives an enlarged group its former settings, and changes no other group. The caller retires the surplus instance first.
 func (o *Operator) Shrink(ctx context.Context, group string) (err error) {
 	defer func() { err = wrap(err, "restore the size of %s", group) }()
 	ctx, cancel := context.WithTimeout(ctx, 2*o.timeout)
@@ -104,9 +104,6 @@ func (o *Operator) Shrink(ctx context.Context, group string) (err error) {
 		}
 	}
 	if err := o.configure(ctx, group, was); err != nil {
-		return err
-	}
-	if err := o.restoreHealthChecks(ctx, g.TargetGroupARNs...); err != nil {
 		return err
 	}
 	return o.untagGroup(ctx, group, tagEnlarged)

@@ -139,7 +139,7 @@ var changePermissions = map[action]string{
 	getRole:                    "verify that an IAM role belongs to the cluster",
 	markInstance:               "tag a detached instance, so that kOps still finds it",
 	modifyBalancer:             "enable cross-zone load balancing, as kOps 1.36 does",
-	modifyHealthCheck:          "keep requests from the successor of the only control-plane node while it boots",
+	modifyHealthCheck:          "keep requests from the successor of a control-plane node while it boots",
 	modifyTargetGroup:          "set how connections end when a target is deregistered",
 	modifyTemplate:             "make the current launch template version the default",
 	putRolePolicy:              "add the temporary IAM policy",

@@ -18,13 +18,9 @@ import (
 //
 // kOps's health check of the API is a TCP connection, and an API server that waits for etcd accepts those. It completes no TLS
 // handshake, so it fails an HTTPS check. One that works passes with any answer, which without credentials is 401.
-const (
-	// strictCheckPath marks a health check as Muster's, so that any later process can restore kOps's.
-	strictCheckPath  = "/muster-handover"
-	strictCheckCodes = "200-499"
-)
+const strictCheckCodes = "200-499"
 
-// TightenHealthCheck makes the API's target groups of an enlarged group check over HTTPS, until [Operator.Shrink]. It leaves a health
+// TightenHealthCheck makes the API's target groups of a group check over HTTPS, until [Operator.RestoreHealthCheck]. It leaves a health
 // check that is not kOps's as it is.
 func (o *Operator) TightenHealthCheck(ctx context.Context, group string) (err error) {
 	defer func() { err = wrap(err, "change the health check of %s", group) }()
@@ -39,14 +35,27 @@ func (o *Operator) TightenHealthCheck(ctx context.Context, group string) (err er
 		if hasKopsAPICheck(tg) {
 			err = errors.Join(err, o.setHealthCheck(ctx, &elbv2.ModifyTargetGroupInput{
 				TargetGroupArn: tg.TargetGroupArn, HealthCheckProtocol: types.ProtocolEnumHttps,
-				HealthCheckPath: aws.String(strictCheckPath), Matcher: &types.Matcher{HttpCode: aws.String(strictCheckCodes)},
+				HealthCheckPath: aws.String(cloud.StrictCheckPath), Matcher: &types.Matcher{HttpCode: aws.String(strictCheckCodes)},
 			}))
 		}
 	}
 	return err
 }
 
-// restoreHealthChecks undoes [Operator.TightenHealthCheck] in the target groups with some ARNs.
+// RestoreHealthCheck undoes [Operator.TightenHealthCheck], and otherwise changes nothing.
+func (o *Operator) RestoreHealthCheck(ctx context.Context, group string) (err error) {
+	defer func() { err = wrap(err, "restore the health check of %s", group) }()
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+
+	g, err := o.scalingGroup(ctx, group)
+	if err != nil {
+		return err
+	}
+	return o.restoreHealthChecks(ctx, g.TargetGroupARNs...)
+}
+
+// restoreHealthChecks does that in the target groups with some ARNs.
 func (o *Operator) restoreHealthChecks(ctx context.Context, arns ...string) error {
 	own, err := o.kopsTargetGroups(ctx, arns)
 	for _, tg := range own {
@@ -57,7 +66,7 @@ func (o *Operator) restoreHealthChecks(ctx context.Context, arns ...string) erro
 	return err
 }
 
-// setHealthCheck waits for its result, by which [Operator.Withhold] and [Operator.Shrink] decide.
+// setHealthCheck waits for its result, by which [Operator.Withhold] and [Operator.RestoreHealthCheck] decide.
 func (o *Operator) setHealthCheck(ctx context.Context, in *elbv2.ModifyTargetGroupInput) error {
 	arn := aws.ToString(in.TargetGroupArn)
 	if _, err := change(ctx, o, modifyHealthCheck, arn, o.elbv2.ModifyTargetGroup, in); err != nil {
@@ -168,5 +177,5 @@ func hasKopsAPICheck(tg types.TargetGroup) bool {
 }
 
 func hasStrictCheck(tg types.TargetGroup) bool {
-	return tg.HealthCheckProtocol == types.ProtocolEnumHttps && aws.ToString(tg.HealthCheckPath) == strictCheckPath
+	return tg.HealthCheckProtocol == types.ProtocolEnumHttps && aws.ToString(tg.HealthCheckPath) == cloud.StrictCheckPath
 }

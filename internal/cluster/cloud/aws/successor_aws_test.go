@@ -40,5 +40,8 @@ func TestAWSTheHealthCheckIsStrictOnlyDuringAHandover(t *testing.T) {
 	twice(t, "tighten", func() error { return o.TightenHealthCheck(ctx, g.ID) })
 	twice(t, "retire", func() error { return o.Retire(ctx, g.ID, successor) })
 	twice(t, "shrink", func() error { return o.Shrink(ctx, g.ID) })
+	wantCheck("while a successor boots", "HTTPS /muster-handover")
+
+	twice(t, "restore", func() error { return o.RestoreHealthCheck(ctx, g.ID) })
 	wantCheck("afterwards", "TCP")
 }

@@ -123,6 +123,8 @@ func (o onlyGroup) LaunchFailure(ctx context.Context) (failure string, _ error) 
 // TightenHealthCheck has no effect here, so that each successor is deregistered, and has to be registered again.
 func (o onlyGroup) TightenHealthCheck(context.Context) error { return nil }
 
+func (o onlyGroup) RestoreHealthCheck(context.Context) error { return nil }
+
 func (o onlyGroup) Withhold(ctx context.Context, id string) (deregistered bool, _ error) {
 	return true, o.w.call(ctx, "stop traffic", id, func(_ *group, m *machine) { m.outOfLB = true })
 }

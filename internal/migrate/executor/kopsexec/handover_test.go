@@ -174,7 +174,9 @@ func (s *quorumSetup) wantSettled(when string) {
 	s.t.Helper()
 	time.Sleep(2 * s.poll) // until the Nodes of terminated instances are gone
 	g, instances := s.controlPlane()
-	if g.Size != s.size || g.EnlargedFrom != 0 || g.StrictCheck || len(instances) != s.size || !s.apiWorks() {
+	state, err := s.aws.Read(s.t.Context())
+	s.must(err)
+	if g.Size != s.size || g.EnlargedFrom != 0 || state.StrictCheck || len(instances) != s.size || !s.apiWorks() {
 		s.t.Errorf("%s: the group has size %d (enlarged from %d) and %d instances; the API works: %t", when, g.Size, g.EnlargedFrom, len(instances), s.apiWorks())
 	}
 	if r := s.remains(s.aws); len(r.Cordoned) > 0 {

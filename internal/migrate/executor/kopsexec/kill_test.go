@@ -61,6 +61,10 @@ func (m killableMachines) TightenHealthCheck(ctx context.Context, group string) 
 	return m.fuse.Around(func() error { return m.cloudOperator.TightenHealthCheck(ctx, group) })
 }
 
+func (m killableMachines) RestoreHealthCheck(ctx context.Context, group string) error {
+	return m.fuse.Around(func() error { return m.cloudOperator.RestoreHealthCheck(ctx, group) })
+}
+
 func (m killableMachines) Enlarge(ctx context.Context, group string) error {
 	return m.fuse.Around(func() error { return m.cloudOperator.Enlarge(ctx, group) })
 }

@@ -103,6 +103,10 @@ func (g *onlyControlPlaneGroup) TightenHealthCheck(ctx context.Context) error {
 	return g.env.Machines.TightenHealthCheck(ctx, g.id)
 }
 
+func (g *onlyControlPlaneGroup) RestoreHealthCheck(ctx context.Context) error {
+	return g.env.Machines.RestoreHealthCheck(ctx, g.id)
+}
+
 func (g *onlyControlPlaneGroup) Withhold(ctx context.Context, id string) (deregistered bool, _ error) {
 	return g.env.Machines.Withhold(ctx, id)
 }

@@ -36,8 +36,9 @@ type Machines interface {
 	// Enlarge makes a group launch one instance more, and Shrink restores its size.
 	Enlarge(ctx context.Context, group string) error
 	Shrink(ctx context.Context, group string) error
-	// TightenHealthCheck makes the API's target groups of an enlarged group fail an API server without etcd, until Shrink.
+	// TightenHealthCheck makes the API's target groups of a group fail an API server without etcd, until RestoreHealthCheck.
 	TightenHealthCheck(ctx context.Context, group string) error
+	RestoreHealthCheck(ctx context.Context, group string) error
 	// Withhold is StopTraffic, except where a health check has the same effect. It reports whether the instance has left a target group
 	// of the API.
 	Withhold(ctx context.Context, id string) (leftAPI bool, _ error)

@@ -61,8 +61,9 @@ type Cloud interface {
 	Retire(ctx context.Context, id string) error
 	// LaunchFailure returns why the group's latest launch has failed; empty if it has not. Each failure has another text.
 	LaunchFailure(ctx context.Context) (string, error)
-	// TightenHealthCheck makes an API server without etcd fail the load balancer's health check, until Shrink.
+	// TightenHealthCheck makes an API server without etcd fail the load balancer's health check, until RestoreHealthCheck.
 	TightenHealthCheck(ctx context.Context) error
+	RestoreHealthCheck(ctx context.Context) error
 	// Withhold keeps requests from an instance. It reports whether it has had to deregister it from a target group of the API.
 	Withhold(ctx context.Context, id string) (deregistered bool, _ error)
 	// Register undoes that.
@@ -242,6 +243,14 @@ func (h *Handover) Complete(ctx context.Context, old string) error {
 	if err := h.retire(ctx, old); err != nil {
 		return err
 	}
+	return h.restoreGroup(ctx)
+}
+
+// restoreGroup restores the health check first, since only an enlarged group shows a later process that something is left to undo.
+func (h *Handover) restoreGroup(ctx context.Context) error {
+	if err := h.Cloud.RestoreHealthCheck(ctx); err != nil {
+		return err
+	}
 	return h.Cloud.Shrink(ctx)
 }
 
@@ -292,7 +301,7 @@ func (h *Handover) Settle(ctx context.Context) error {
 			return err
 		}
 	}
-	return h.Cloud.Shrink(ctx)
+	return h.restoreGroup(ctx)
 }
 
 func (h *Handover) retire(ctx context.Context, id string) error {
