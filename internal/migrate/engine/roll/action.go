@@ -20,6 +20,9 @@ const (
 	// launchSuccessor is repeated if the successor has waited for too long.
 	launchSuccessor verb = "launch"
 	evictAddons     verb = "evict-addons"
+	// One of several may have an [EarlyHandover], and then begins with launchEarly. That too is repeated if the successor has waited for
+	// too long.
+	launchEarly verb = "launch-early"
 
 	// taint marks a group's outdated nodes, so that evicted pods avoid them and move only once.
 	taint verb = "taint"
@@ -41,7 +44,7 @@ type action struct {
 	// successor is a detached, up-to-date instance that takes a terminated one's place, so that the group launches none.
 	// A rollback finds such instances.
 	successor string
-	// handsOver marks a termination that is the end of a [Handover], and a drain that leaves some pods to evictAddons.
+	// handsOver marks a termination that is the end of a [Handover] or an [EarlyHandover], and a drain that leaves some pods to evictAddons.
 	handsOver bool
 	// deregisters marks a drain during which the instance is deregistered; see [Target.OnlyAPI].
 	deregisters bool
@@ -69,6 +72,8 @@ func (a action) String() string {
 		return "deregistering " + id + " from its load balancers"
 	case launchSuccessor:
 		return "launching the successor of " + id + ", which keeps serving meanwhile"
+	case launchEarly:
+		return "launching the successor of " + id + " before its termination"
 	case evictAddons:
 		return "evicting the last pods of node " + a.instance.Node.Name + ", which have no other node"
 	case drain:

@@ -85,14 +85,14 @@ type UnobservedError struct{ why string }
 func (e *UnobservedError) Error() string { return e.why }
 
 // CleanUp returns the nodes in progress to service, after [Roll.Run] has failed or its process has died. It removes the successor
-// of an unfinished [Handover], uncordons the nodes, registers them with their load balancers, and attaches them again in place of new
-// instances that never registered. It returns a note on what stays as it is.
+// of an unfinished handover, restores the health check, uncordons the nodes, registers them with their load balancers, and attaches them
+// again in place of new instances that never registered. It returns a note on what stays as it is.
 func (r *Roll) CleanUp(ctx context.Context) (note string, err error) {
 	if err := r.Supervisor.CheckLock(ctx); err != nil {
 		return "", err
 	}
 
-	settled := r.settleHandover(ctx)
+	settled := r.endHandovers(ctx)
 	v := r.observe(ctx)
 	if v.Unknown == "" {
 		note, err = r.returnToService(ctx, v)
@@ -114,6 +114,14 @@ func (r *Roll) CleanUp(ctx context.Context) (note string, err error) {
 	// An earlier snapshot is good enough to undo something. Each termination needs a fresh one anyway. What fails has the same cause.
 	note, _ = r.returnToService(ctx, newView(r.last, r.history, r.Options))
 	return note, &UnobservedError{v.Unknown}
+}
+
+// endHandovers leaves nothing of either kind of handover.
+func (r *Roll) endHandovers(ctx context.Context) error {
+	if r.Handover != nil {
+		return r.Handover.Settle(ctx)
+	}
+	return r.endEarlyHandovers(ctx)
 }
 
 func (r *Roll) returnToService(ctx context.Context, v *view) (note string, err error) {

@@ -7,7 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
-// Config configures a roll. All interfaces but Handover and Watcher are required.
+// Config configures a roll. All interfaces but Handover, EarlyHandover and Watcher are required.
 type Config struct {
 	Options
 	Cluster    Cluster
@@ -17,6 +17,8 @@ type Config struct {
 	Watcher Watcher
 	// Handover is set to replace the only control-plane node.
 	Handover Handover
+	// EarlyHandover may be set to replace several, each of which has a group of its own.
+	EarlyHandover EarlyHandover
 	// BeforeTermination is called right before an instance is terminated, which its error prevents. It may be nil.
 	BeforeTermination func(context.Context) error
 	// RecordJoining is told whether new workers become working nodes, at each observation that shows it. Its error stops the roll. It may
@@ -42,9 +44,10 @@ type Options struct {
 	MinReady time.Duration
 	// TerminateSerially is for a [Cloud] whose Terminate must not be called concurrently.
 	TerminateSerially bool
-	// successorFirst is true if there is a [Config.Handover].
-	successorFirst bool
-	Journal        Journal
+	// successorFirst is true if there is a [Config.Handover], and launchesEarly if there is a [Config.EarlyHandover].
+	successorFirst, launchesEarly bool
+
+	Journal Journal
 	// Controls are read from the [Supervisor] before each observation.
 	Controls
 }
@@ -123,6 +126,19 @@ type Handover interface {
 	// Settle ends a handover that has failed or was interrupted, without the API. Otherwise it does nothing. It may write to the journal,
 	// so only the roll's own goroutine calls it.
 	Settle(ctx context.Context) error
+}
+
+// EarlyHandover launches the successor of one of several control-plane nodes before that is drained; see package handover. Only the roll's
+// own goroutine calls Settle and End, which may write to the journal.
+type EarlyHandover interface {
+	// Launch returns when a successor has been launched, or says why none may be before the termination. Settle has to come first.
+	Launch(ctx context.Context, group, old string) (whyNot string, _ error)
+	// Complete terminates the old instance.
+	Complete(ctx context.Context, old string) error
+	// Settle removes a successor that still waits for its old instance, without the API. Otherwise it does nothing.
+	Settle(ctx context.Context) error
+	// End is Settle, and also restores the load balancer's health check.
+	End(ctx context.Context) error
 }
 
 // Supervisor records and controls a roll. An error from any method stops the roll. CheckLock and Log are called

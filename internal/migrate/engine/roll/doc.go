@@ -19,7 +19,7 @@
 //   - It waits for the operator to replace a group with drainAndTerminate: false.
 //   - It stops at a detached instance that has no Node and is older than the run. kOps terminates it, although it may be a working
 //     machine whose Node was deleted.
-//   - It keeps a new control-plane node out of the NLB until its API server is ready. The NLB's health check passes as soon as the
+//   - It keeps requests from a new control-plane node until its API server is ready. The NLB's health check passes as soon as the
 //     port is open.
 //   - It removes its cordons and taints when it stops.
 //
@@ -28,6 +28,7 @@
 //   - It replaces several groups at once, and starts the next replacement as soon as one ends.
 //   - It validates at each observation and after each of its changes, where kOps does every 30 s.
 //   - It tests a new worker's pod network while the worker's own pods start and settle.
+//   - With an [EarlyHandover], it launches a control-plane node's successor before the drain; see early.go.
 //   - It drains a working control-plane node during its deregistration delay, if only the API load balancer sends to it.
 //   - It remembers that a node is terminated while the Node still looks Ready, so it needs no sleep of 15 s.
 //   - It replaces some broken instances that would fail kOps's validation: a stopped one, an outdated one that was launched during
@@ -43,6 +44,7 @@
 //   - An instance is terminated only with evidence that it runs no pods, and that no workload needs it; see evidence.go.
 //   - With a [Handover], the only control-plane node is terminated only after its successor has booted. Its add-ons that have no other node
 //     are evicted last, when nothing else keeps it.
+//   - At most one successor waits for the etcd volumes of a control-plane node that the roll terminates.
 //   - Nothing is decided on an incomplete observation.
 //   - No working node is taken out of service while the cluster fails validation.
 //   - The roll never has more nodes away than its limit, and never more than one control-plane node.

@@ -20,6 +20,9 @@ func (v *view) mayTerminate(g *groupView, i *instanceView) (reason string, ok bo
 		isReady := v.isAfter(i, launchSuccessor) && v.isAfter(i, evictAddons)
 		return reason + ", and its successor has booted", isEmpty && isReady && othersAreAvailable
 	}
+	if i.hasDone(launchEarly) {
+		return reason + ", and its successor has been launched", isEmpty && v.isAfter(i, launchEarly) && othersAreAvailable
+	}
 	return reason, isEmpty && (!g.ControlPlane || othersAreAvailable)
 }
 

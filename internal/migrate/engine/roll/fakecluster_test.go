@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll/handover"
 	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
@@ -48,6 +49,8 @@ type fakeCluster struct {
 	quiet               bool
 	// launchesSuccessorFirst is set for a cluster with one control-plane node; see fakehandover_test.go.
 	launchesSuccessorFirst bool
+	// early is set if the successors of several control-plane nodes are launched before their drains; see fakeearly_test.go.
+	early *earlyState
 }
 
 type group struct {
@@ -57,6 +60,8 @@ type group struct {
 	desired      int
 	budget       limit.Budget
 	noCapacity   bool // it launches nothing
+	// launchFailure is the cloud's reason for that. Default "no capacity".
+	launchFailure string
 	// enlarged is true from Enlarge until Shrink. extra is 1 from Enlarge until Retire.
 	enlarged bool
 	extra    int
@@ -253,6 +258,7 @@ func (w *fakeCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 			}
 			if g.controlPlane && !w.launchesSuccessorFirst {
 				i.Target = &roll.Target{Registered: !m.outOfLB, APIServerReady: i.Node != nil, OnlyAPI: w.onlyAPITargets}
+				w.addStrictCheck(&i)
 			}
 			seen.Instances = append(seen.Instances, i)
 		}
@@ -374,6 +380,8 @@ func (w *fakeCluster) Terminate(ctx context.Context, i roll.Instance, _ func(str
 			w.t.Errorf("%s has registered, and is terminated undrained", m.ID)
 		case m.Outdated && g.controlPlane && !w.launchesSuccessorFirst && (!m.outOfLB || time.Now().Before(m.connectionsEnd)):
 			w.t.Errorf("%s is terminated while the load balancer sends to it", m.ID)
+		case g.extra > 0:
+			w.t.Errorf("%s is terminated while its group is enlarged, so two successors could wait for its volumes", m.ID)
 		}
 		g.remove(m)
 		if g.controlPlane && w.groups[1].controlPlane && w.workingControlPlane() < 2 { // a single node has no quorum to keep
@@ -482,6 +490,9 @@ func (w *fakeCluster) newRoll(o roll.Options) *roll.Roll {
 	c := roll.Config{Options: o, Cluster: w, Cloud: w, Supervisor: w, Interval: 5 * time.Second, PostDrainDelay: 5 * time.Second}
 	if w.launchesSuccessorFirst && o.ControlPlane {
 		c.Handover = w.newHandover()
+	}
+	if w.early != nil && o.ControlPlane {
+		c.EarlyHandover = handover.NewEarly(w.observeControlPlane, w.handoverConfig())
 	}
 	return roll.New(c)
 }

@@ -1,6 +1,7 @@
 package roll_test
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -21,13 +22,17 @@ func (w *fakeCluster) onlyNodeServes() bool {
 }
 
 func (w *fakeCluster) newHandover() *handover.Handover {
-	g := onlyGroup{w}
+	g := onlyGroup{w, w.groups[0]}
+	return handover.New(g, g, w.handoverConfig())
+}
+
+func (w *fakeCluster) handoverConfig() handover.Config {
 	discarding := func(id, reason string) error {
 		w.Log("terminating " + id + ": " + reason)
 		return nil
 	}
 
-	return handover.New(handover.Config{Cloud: g, Prober: g, CheckLock: w.CheckLock, Discarding: discarding, Log: w.Log, Interval: 10 * time.Second, BootTimeout: 4 * time.Minute})
+	return handover.Config{CheckLock: w.CheckLock, Discarding: discarding, Log: w.Log, Interval: 10 * time.Second, BootTimeout: 4 * time.Minute}
 }
 
 // DrainExceptAddons leaves pods on the node, so that the test fails if no other drain precedes its termination.
@@ -44,15 +49,18 @@ func (w *fakeCluster) DrainExceptAddons(ctx context.Context, node string, log fu
 }
 
 // onlyGroup is the control plane's group, and the pod that watches a successor. It fails the test when a handover breaks an invariant.
-type onlyGroup struct{ w *fakeCluster }
+type onlyGroup struct {
+	w *fakeCluster
+	g *group
+}
 
 // call performs a call about the group.
 func (o onlyGroup) call(ctx context.Context, name string, effect func(*group)) error {
 	o.w.mu.Lock()
 	err := o.w.enter(ctx, name)
 	if err == nil {
-		effect(o.w.groups[0])
-		o.w.fill(o.w.groups[0])
+		effect(o.g)
+		o.w.fill(o.g)
 	}
 	o.w.mu.Unlock()
 	if err != nil {
@@ -114,7 +122,7 @@ func (m *machine) hasBooted() bool { return !m.joins.IsZero() && !time.Now().Bef
 func (o onlyGroup) LaunchFailure(ctx context.Context) (failure string, _ error) {
 	err := o.call(ctx, "read the activities", func(g *group) {
 		if g.noCapacity && len(g.machines) < g.capacity() {
-			failure = "no capacity"
+			failure = cmp.Or(g.launchFailure, "no capacity")
 		}
 	})
 	return failure, err

@@ -24,6 +24,11 @@ type history struct {
 	workers map[string]Instance
 	losses  int
 
+	// awaited is the old instance for which an [EarlyHandover] may have a successor waiting; empty if there is none.
+	awaited string
+	// launchesLate is true once an [EarlyHandover] has been given up. Each further successor is launched after the termination.
+	launchesLate bool
+
 	running    int       // actions in progress
 	observed   bool      // there has been a complete snapshot
 	progressed time.Time // when a replacement or a rollout last advanced
@@ -208,6 +213,12 @@ func (h *history) beginAction(a action, now time.Time) {
 	if a.successor != "" {
 		h.instances[a.successor].successor = true
 	}
+	switch a.verb {
+	case launchEarly:
+		h.awaited = id
+	case terminate:
+		h.awaited = ""
+	}
 
 	if !h.startsReplacement(a) {
 		return
@@ -245,3 +256,13 @@ func (h *history) finishReplacement(done *replacement, now time.Time) {
 }
 
 func (h *history) hasRunningActions() bool { return h.running > 0 }
+
+// isRunning reports whether a kind of action is in progress on any instance.
+func (h *history) isRunning(v verb) bool {
+	for _, r := range h.instances {
+		if r.running == v {
+			return true
+		}
+	}
+	return false
+}

@@ -19,6 +19,8 @@ type decision struct {
 	actions  []action
 	// waiting says what the roll waits for, other than its own actions.
 	waiting string
+	// launchLate is why the roll has to go on without its [EarlyHandover]. A decision that has a reason has nothing else.
+	launchLate string
 	// stop is why the roll cannot go on.
 	stop error
 	// done is true when nothing is left to do, paused when the roll may end although something is.
@@ -38,6 +40,9 @@ func decideNext(v *view) decision {
 		return decision{stop: errors.New(v.Fatal)}
 	}
 
+	if why := v.whyGiveUpEarlyHandovers(); why != "" {
+		return decision{launchLate: why}
+	}
 	if overdue := v.overdueFailures(); len(overdue) > 0 {
 		return v.timedOut(append(v.controlPlaneShortfalls(), overdue...))
 	}

@@ -55,7 +55,7 @@ func (s *groupScheduler) addAction(v verb, i *instanceView) {
 //
 // Auto Scaling registers an instance at launch, and kOps's health check of port 443 is a TCP connection
 // (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go). kube-apiserver accepts connections while it waits for etcd, and answers
-// none, so a share of all clients' connections would hang.
+// none, so a share of all clients' connections would hang. A stricter check does the same, and saves the minutes of a second registration.
 func (s *groupScheduler) scheduleTargetRegistration() {
 	for _, i := range s.instances {
 		t := i.Target
@@ -68,7 +68,7 @@ func (s *groupScheduler) scheduleTargetRegistration() {
 		switch {
 		case t.APIServerReady && isWithheld:
 			s.addAction(admitTraffic, i)
-		case !t.APIServerReady && !isWithheld && i.status == joining:
+		case !t.APIServerReady && !isWithheld && !t.Guarded && i.status == joining:
 			s.addAction(withholdTraffic, i)
 		}
 	}
@@ -95,7 +95,7 @@ func (s *groupScheduler) tryBeginReplacement(i *instanceView) bool {
 		s.addAction(detach, i)
 	case s.tryTakeOutOfService(i):
 		s.unmatched--
-		s.scheduleDeregistration(i)
+		s.scheduleFirstAction(i)
 	default:
 		return false
 	}
@@ -105,10 +105,20 @@ func (s *groupScheduler) tryBeginReplacement(i *instanceView) bool {
 	return true
 }
 
+// scheduleFirstAction begins a replacement without surge.
+func (s *groupScheduler) scheduleFirstAction(i *instanceView) {
+	if s.all.lacksEarlySuccessor(i) {
+		s.addAction(launchEarly, i)
+		return
+	}
+	s.scheduleDeregistration(i)
+}
+
 // scheduleDeregistration also drains the node if that evicts nothing that a load balancer sends to. A broken API server has to
 // leave first: it would get the drain's own requests.
 func (s *groupScheduler) scheduleDeregistration(i *instanceView) {
-	if i.status == available && i.Target != nil && i.Target.OnlyAPI {
+	works := i.status == available || i.hasDone(launchEarly) && i.isHealthy()
+	if works && i.Target != nil && i.Target.OnlyAPI {
 		s.all.actions = append(s.all.actions, action{verb: drain, group: s.Name, instance: i.Instance, deregisters: true})
 		return
 	}
@@ -143,6 +153,15 @@ func (s *groupScheduler) continueReplacement(i *instanceView) (goesAlone bool) {
 	case i.running != "":
 		// An instance has one action at a time.
 
+	case s.all.lacksEarlySuccessor(i):
+		s.scheduleEarlyLaunch(i)
+
+	case i.hasDone(launchEarly) && !i.hasDone(deregister):
+		// The launch has taken some time, in which the node has kept serving.
+		if s.tryTakeOutOfService(i) {
+			s.scheduleDeregistration(i)
+		}
+
 	case !i.hasDone(deregister):
 		// This never waits: for a detached instance the deregistration delay passes while its replacement boots.
 		s.addAction(deregister, i)
@@ -159,6 +178,9 @@ func (s *groupScheduler) continueReplacement(i *instanceView) (goesAlone bool) {
 
 	case s.all.isHandingOver(i) && !i.hasDone(evictAddons):
 		s.addAction(evictAddons, i)
+
+	case isEmpty && s.all.hasStaleEarlySuccessor(i):
+		s.scheduleEarlyLaunch(i)
 
 	case isEmpty && i.status != joining:
 		s.scheduleTermination(i)
@@ -177,6 +199,13 @@ func (s *groupScheduler) continueReplacement(i *instanceView) (goesAlone bool) {
 	}
 
 	return false
+}
+
+// scheduleEarlyLaunch waits for the rest of the control plane, whose health is the proof that the strict check works.
+func (s *groupScheduler) scheduleEarlyLaunch(i *instanceView) {
+	if len(s.all.controlPlaneFailures(i.ID)) == 0 {
+		s.addAction(launchEarly, i)
+	}
 }
 
 // scheduleDrain drains an instance if the cluster can do without it, or else tries to get the capacity for that. It reports whether the
@@ -277,7 +306,7 @@ func (s *groupScheduler) scheduleTermination(i *instanceView) {
 		return
 	}
 
-	a := action{verb: terminate, group: s.Name, instance: i.Instance, reason: reason, handsOver: s.all.needsHandover(i)}
+	a := action{verb: terminate, group: s.Name, instance: i.Instance, reason: reason, handsOver: s.all.needsHandover(i) || i.hasDone(launchEarly)}
 	if swap {
 		a.successor, s.successors = s.successors[0].ID, s.successors[1:]
 	}

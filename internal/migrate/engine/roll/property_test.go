@@ -79,6 +79,11 @@ func newFaults(t *testing.T, n uint64, total *tally) *faults {
 		}
 		f.outdateControlPlane()
 		f.onlyAPITargets, f.deregistrationDelay = n%2 == 0, 30*time.Second
+		if !f.launchesSuccessorFirst && n%4 != 1 {
+			f.launchEarly()
+			f.early.failsAfter = []time.Duration{0, 0, 0, 20 * time.Second, 70 * time.Second}[n%5]
+			f.total["early successors"]++
+		}
 	}
 	if f.options.Rollback = r.IntN(4) == 0; f.options.Rollback {
 		clear(f.journal.Original) // the migration has launched them all
@@ -181,6 +186,9 @@ func (f *faults) run() {
 	})
 	if err := f.process(); err != nil {
 		f.t.Errorf("without faults the roll stops: %v", err)
+	}
+	if f.early != nil && !f.early.strictSince.IsZero() {
+		f.t.Error("the health check is left strict")
 	}
 	for _, g := range f.groups {
 		if g.controlPlane == f.options.ControlPlane && g.count(func(m *machine) bool { return m.Outdated || m.Detached }) > 0 {

@@ -1,6 +1,7 @@
 package roll
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,7 +53,7 @@ type result struct {
 
 // New returns a rolling update of outdated instances, which [Roll.Run] starts or resumes. It makes no API calls.
 func New(c Config) *Roll {
-	c.successorFirst = c.Handover != nil
+	c.successorFirst, c.launchesEarly = c.Handover != nil, c.EarlyHandover != nil
 	return &Roll{Config: c, history: newHistory(time.Now(), c.Journal.Unfinished), results: make(chan result)}
 }
 
@@ -84,11 +85,15 @@ func (r *Roll) Run(ctx context.Context) error {
 		r.reportWait(d.waiting, v.deadline())
 		switch {
 		case d.done:
-			return nil
+			return r.endEarlyHandovers(ctx)
 		case d.paused:
-			return ErrPaused
+			return cmp.Or(r.endEarlyHandovers(ctx), ErrPaused)
 		case d.stop != nil:
 			return d.stop
+		case d.launchLate != "":
+			if err := r.giveUpEarlyHandovers(ctx, d.launchLate); err != nil {
+				return err
+			}
 		case d.waiting != "" && d.waiting != waiting && time.Since(logged) >= waitLogInterval:
 			r.Supervisor.Log("waiting: " + d.waiting)
 			waiting, logged = d.waiting, time.Now()
@@ -106,10 +111,13 @@ func (r *Roll) Run(ctx context.Context) error {
 }
 
 func (r *Roll) settleHandover(ctx context.Context) error {
-	if r.Handover == nil {
-		return nil
+	switch {
+	case r.Handover != nil:
+		return r.Handover.Settle(ctx)
+	case r.EarlyHandover != nil:
+		return r.EarlyHandover.Settle(ctx)
 	}
-	return r.Handover.Settle(ctx)
+	return nil
 }
 
 // decide observes the cluster, has the supervisor finish the replacements that are complete, and returns what to do next.
@@ -163,7 +171,7 @@ func (r *Roll) observe(ctx context.Context) *view {
 	if err != nil {
 		s = Snapshot{Unknown: humanize.Line(err.Error())}
 	}
-	if r.successorFirst {
+	if r.successorFirst || r.launchesEarly {
 		s = s.withoutSuccessor()
 	}
 	s.Time = began
@@ -226,8 +234,10 @@ func (r *Roll) startAction(ctx, waits context.Context, a action) error {
 		}
 	}
 
-	if a.verb == launchSuccessor { // an earlier one has waited for too long, or for an unknown time
-		if err := r.Handover.Settle(ctx); err != nil {
+	// An earlier successor has waited for too long, or for an unknown time. It must not compete with the next one for the volumes.
+	terminatesFirst := r.launchesEarly && a.verb == terminate && !a.handsOver
+	if a.verb == launchSuccessor || a.verb == launchEarly || terminatesFirst {
+		if err := r.settleHandover(ctx); err != nil {
 			return r.unlessUnanswered(ctx, a, err)
 		}
 	}
@@ -270,6 +280,8 @@ func (r *Roll) performAction(ctx context.Context, a action) error {
 		return r.Cloud.Register(ctx, i)
 	case launchSuccessor:
 		return r.Handover.Launch(ctx, i.ID, i.Node.Name)
+	case launchEarly:
+		return r.launchEarly(ctx, a)
 	case evictAddons:
 		return r.drain(ctx, i)
 	case drain:
@@ -288,6 +300,9 @@ func (r *Roll) performAction(ctx context.Context, a action) error {
 	case terminate:
 		if err := r.Supervisor.CheckLock(ctx); err != nil {
 			return err
+		}
+		if a.handsOver && r.launchesEarly {
+			return r.EarlyHandover.Complete(ctx, i.ID)
 		}
 		if a.handsOver {
 			return r.Handover.Complete(ctx, i.ID)
@@ -351,6 +366,10 @@ func (r *Roll) setTaints(ctx context.Context, nodes []string, tainted bool) erro
 // recordResult adds the result of an action to the history, and returns its error.
 func (r *Roll) recordResult(res result) error {
 	r.history.endAction(res.action, res.err == nil, time.Now())
+	if errors.Is(res.err, errLaunchesLate) {
+		r.history.giveUpEarlyHandovers()
+		return nil
+	}
 	return res.err
 }
 

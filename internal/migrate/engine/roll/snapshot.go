@@ -30,8 +30,8 @@ type Snapshot struct {
 	Rollouts []Rollout
 }
 
-// withoutSuccessor leaves out the instance that a [Handover] has launched, for as long as the old one is there. It is no node, and
-// cannot become one.
+// withoutSuccessor leaves out the instance that a [Handover] or an [EarlyHandover] has launched, for as long as the old one is there. It
+// is no node, and cannot become one.
 func (s Snapshot) withoutSuccessor() Snapshot {
 	isOldNode := func(i Instance) bool { return i.Outdated && i.Node != nil }
 	isSuccessor := func(i Instance) bool { return !i.Outdated && i.Node == nil }
@@ -121,6 +121,9 @@ type Node struct {
 type Target struct {
 	Registered     bool
 	APIServerReady bool
+	// StrictCheck is true while the health check is one that an API server fails as long as it waits for etcd. Guarded is true if another
+	// instance passes that check, so that such an API server gets no requests.
+	StrictCheck, Guarded bool
 	// OnlyAPI is true if no other load balancer sends to the instance. This one reaches only static pods and a DaemonSet's, which
 	// a drain leaves.
 	OnlyAPI bool

@@ -144,6 +144,53 @@ var startingClusters = map[string]struct {
 	"drain-during-deregistration": {surge, []int{1}, func(w *fakeCluster) {
 		w.machine("i-03").Outdated, w.onlyAPITargets, w.deregistrationDelay = true, true, 92*time.Second
 	}},
+	"early-successors": {surge, []int{1}, (*fakeCluster).launchEarly},
+	"early-successor-cannot-be-launched": {surge, []int{1}, func(w *fakeCluster) {
+		w.launchEarly()
+		w.groups[2].noCapacity = true
+	}},
+	"early-successor-exceeds-the-quota": {surge, []int{1}, func(w *fakeCluster) {
+		launchOneEarly(w)
+		w.groups[2].noCapacity, w.groups[2].launchFailure = true, "You have requested more vCPU capacity than your current vCPU limit of 32 allows"
+		w.at(100*time.Second, "the quota has room once i-03 is gone", func() { w.groups[2].noCapacity = false })
+	}},
+	"early-successor-shares-a-zone": {surge, []int{1}, func(w *fakeCluster) {
+		launchOneEarly(w)
+		w.early.obstacle = "control-plane-b and control-plane-c have their etcd volumes in the same zone"
+	}},
+	"early-strict-check-fails": {surge, []int{1}, func(w *fakeCluster) {
+		launchOneEarly(w)
+		w.early.failsAfter = 20 * time.Second
+	}},
+	"early-strict-check-fails-late": {surge, []int{1}, func(w *fakeCluster) {
+		launchOneEarly(w)
+		w.early.failsAfter = 72 * time.Second
+	}},
+	"early-strict-check-is-left-by-a-kill": {surge, []int{1}, func(w *fakeCluster) {
+		launchOneEarly(w)
+		w.early.strictSince, w.early.failsAfter = w.began.Add(-time.Hour), 20*time.Second
+	}},
+	"early-successor-waits-for-a-long-drain": {surge, []int{1}, func(w *fakeCluster) {
+		launchOneEarly(w)
+		w.drainTime = 5 * time.Minute
+	}},
+	"early-successor-of-a-blocked-drain": {surge, []int{1}, func(w *fakeCluster) {
+		launchOneEarly(w)
+		w.machine("i-03").blocked = true
+	}},
+	"early-successor-dies": {surge, []int{1}, func(w *fakeCluster) {
+		launchOneEarly(w)
+		w.at(71*time.Second, "i-05 dies", func() { w.groups[2].remove(w.machine("i-05")) })
+	}},
+	"early-old-node-dies": {surge, []int{1}, func(w *fakeCluster) {
+		launchOneEarly(w)
+		w.at(71*time.Second, "i-03 dies", func() { w.groups[2].remove(w.machine("i-03")) })
+	}},
+	"early-successor-after-an-interrupted-drain": {surge, []int{1}, func(w *fakeCluster) {
+		launchOneEarly(w)
+		w.interruptDrain("i-03")
+		w.machine("i-03").problem = "is not a target of the load balancer"
+	}},
 	"kops-control-plane-deregistration-fails": {surge, []int{1}, func(w *fakeCluster) {
 		w.machine("i-03").Outdated, w.onlyAPITargets = true, true
 		w.hook = func(call string) error { return map[string]error{"deregister": errDenied}[call] }
@@ -197,6 +244,12 @@ var startingClusters = map[string]struct {
 		w.failures = []roll.Failure{coreDNS}
 		w.at(3*time.Minute+time.Second, "CoreDNS has moved to a working node", func() { w.failures = nil })
 	}},
+}
+
+// launchOneEarly leaves only i-03 to be replaced, by a successor that is launched early.
+func launchOneEarly(w *fakeCluster) {
+	w.launchEarly()
+	w.machine("i-01").Outdated, w.machine("i-02").Outdated = false, false
 }
 
 func TestTranscripts(t *testing.T) {

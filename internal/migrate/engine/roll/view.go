@@ -151,7 +151,7 @@ func (v *view) statusOf(g *groupView, i *instanceView) status {
 	switch {
 	case ours && i.hasBegun(terminate):
 		return terminated
-	case ours && (isDraining || leavesTraffic):
+	case ours && (isDraining || leavesTraffic || i.hasBegun(launchEarly)):
 		return leaving
 	case ours && i.Node == nil && v.Journal.Terminating[i.ID]:
 		return leaving

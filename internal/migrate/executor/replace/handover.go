@@ -27,8 +27,7 @@ func (r *Replacer) newHandover(sup reconcile.Supervisor) roll.Handover {
 		return nil
 	}
 	group := &onlyControlPlaneGroup{Replacer: r, name: r.env.Problem.GroupsWithRole(cluster.RoleControlPlane)[0].Name}
-	return handover.New(handover.Config{
-		Cloud: group, Prober: bootprobe.Boot{Kube: r.env.Kube, PauseImage: group.pauseImage},
+	return handover.New(group, bootprobe.Boot{Kube: r.env.Kube, PauseImage: group.pauseImage}, handover.Config{
 		CheckLock: sup.CheckLock, Discarding: sup.Discarding, Log: sup.Log, Interval: r.env.Poll, BootTimeout: r.env.JoinWithin,
 	})
 }

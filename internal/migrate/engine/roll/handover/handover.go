@@ -1,35 +1,33 @@
-// Package handover replaces the only control-plane node by a successor that is launched first.
+// Package handover replaces a control-plane node by a successor that is launched first. The successor boots while the old instance serves.
+// It cannot become a Node, because the old instance has the etcd volumes.
 //
-// The successor boots while the old instance serves. It cannot become a Node, because the old instance has the etcd volumes. The
-// sign that it waits for nothing else is that its API server starts. Only then is the old instance terminated.
+// A [Handover] replaces the only node. The sign that the successor waits for nothing but the volumes is that its API server starts. Only
+// then is the old instance terminated. [Early] replaces one of several. The others serve meanwhile, so the old instance goes as soon as
+// it is drained, and its volumes are free before the successor looks for them.
 //
 // # Invariants
 //
-//   - The old instance is terminated only in [Handover.Complete], and only while a successor runs that has shown that sign, and
-//     has no etcd volume: any that it could get meanwhile is not the one in use.
-//   - Until then the load balancer sends nothing to the successor, whose API server accepts connections and answers none. Where
-//     a health check ensures that, the successor stays registered, since registering it again would take minutes.
-//   - A handover can be killed at any time. [Handover.Settle] then leaves one instance, in a group of its original size.
+//   - The old instance is terminated only in Complete, and only while exactly one successor runs, which has no etcd volume: any that it
+//     could get meanwhile is not the one in use. The successor of the only node has also shown that sign.
+//   - The load balancer sends nothing to a successor whose API server accepts connections and answers none. Where a health check ensures
+//     that, the successor stays registered, since registering it again would take minutes.
+//   - A handover can be killed at any time. Settle then leaves one instance, in a group of its original size.
 package handover
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan/outage"
 	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 	"github.com/muster-dev/muster/internal/timing"
 )
 
-// Group is the instance group of the only control-plane node.
+// Group is the instance group of one control-plane node.
 type Group struct {
 	Name string
 	// Enlarged is true from [Cloud.Enlarge] until [Cloud.Shrink].
@@ -93,23 +91,21 @@ var ErrCannotWatch = errors.New("the successor cannot be watched")
 
 // Config configures a handover. All fields are required.
 type Config struct {
-	Cloud  Cloud
-	Prober Prober
 	// CheckLock fails unless this process may change the cluster. It is called before each termination.
 	CheckLock func(context.Context) error
-	// Discarding records that a successor which has never served is about to be terminated. Only [Handover.Settle] calls it.
+	// Discarding records that a successor which has never served is about to be terminated. Only Settle calls it.
 	Discarding func(id, reason string) error
 	Log        func(line string)
 	// Interval is the time between two observations of the cloud.
 	Interval time.Duration
-	// BootTimeout bounds the time from the launch until the successor's API server starts.
+	// BootTimeout bounds the wait for a successor.
 	BootTimeout time.Duration
 }
 
-// Handover is one replacement. It is not safe for concurrent use.
+// Handover is the replacement of the only node. It is not safe for concurrent use.
 type Handover struct {
-	Config
-	successor Instance
+	succession
+	prober Prober
 	// started is when the successor's API server was first seen; zero until then.
 	started time.Time
 	// deregistered is true once the successor has been taken out of a target group of the API.
@@ -117,12 +113,9 @@ type Handover struct {
 }
 
 // New returns a handover. It makes no API calls.
-func New(c Config) *Handover { return &Handover{Config: c} }
-
-// BootError reports that the successor cannot take over.
-type BootError struct{ why string }
-
-func (e *BootError) Error() string { return e.why + "; the old control-plane node was not terminated" }
+func New(cloud Cloud, prober Prober, c Config) *Handover {
+	return &Handover{Config: c, cloud: cloud, prober: prober}
+}
 
 // probeInterval is short, because the successor's back-off grows from the first start of its API server.
 const probeInterval = time.Second
@@ -133,11 +126,10 @@ const slowBoot = 4 * time.Minute
 // Launch launches the successor of an instance that runs a Node, and returns when its API server has started. The caller has called
 // [Handover.Settle].
 func (h *Handover) Launch(ctx context.Context, old, node string) error {
-	earlierFailure, _ := h.Cloud.LaunchFailure(ctx) // without it, only the timeout ends the wait
-	if err := h.Cloud.Enlarge(ctx); err != nil {
+	if err := h.enlargeGroup(ctx); err != nil {
 		return err
 	}
-	if err := h.Cloud.TightenHealthCheck(ctx); err != nil { // the successor is then deregistered
+	if err := h.cloud.TightenHealthCheck(ctx); err != nil { // the successor is then deregistered
 		h.Log(humanize.Line(err.Error()))
 	}
 	defer h.stopProbing(ctx)
@@ -146,11 +138,11 @@ func (h *Handover) Launch(ctx context.Context, old, node string) error {
 	for time.Since(began) < h.BootTimeout {
 		var err error
 		if time.Since(observed) >= h.Interval {
-			err, observed = h.followLaunch(ctx, old, earlierFailure), time.Now()
+			err, observed = h.followLaunch(ctx, old), time.Now()
 		}
 		if err == nil && h.successor.Addr.IsValid() {
 			var stage Stage
-			if stage, err = h.Prober.Stage(ctx, node, h.successor.Addr); stage == APIServerStarted {
+			if stage, err = h.prober.Stage(ctx, node, h.successor.Addr); stage == APIServerStarted {
 				h.started = time.Now()
 				h.Log(fmt.Sprintf("%s has booted in %s, and waits only for the etcd volumes", h.successor.ID, humanize.Duration(time.Since(began).Round(time.Second))))
 				return nil
@@ -161,7 +153,7 @@ func (h *Handover) Launch(ctx context.Context, old, node string) error {
 			return err
 		}
 		if errors.Is(err, ErrCannotWatch) {
-			return &BootError{err.Error()}
+			return &BootError{why: err.Error()}
 		}
 		if err != nil {
 			pending = humanize.Line(err.Error())
@@ -174,7 +166,7 @@ func (h *Handover) Launch(ctx context.Context, old, node string) error {
 			return err
 		}
 	}
-	return &BootError{fmt.Sprintf("the successor of %s did not boot within %s: %s", old, humanize.Duration(h.BootTimeout), pending)}
+	return &BootError{why: fmt.Sprintf("the successor of %s did not boot within %s: %s", old, humanize.Duration(h.BootTimeout), pending)}
 }
 
 // stageProblems describe an instance that stays at a stage.
@@ -185,32 +177,16 @@ var stageProblems = map[Stage]string{
 
 // followLaunch finds the successor and keeps requests from it. Its group registers it with the load balancers at some time after the launch.
 // It returns a [*BootError] if waiting cannot help.
-func (h *Handover) followLaunch(ctx context.Context, old, earlierFailure string) error {
-	g, err := h.Cloud.Observe(ctx)
-	if err != nil {
+func (h *Handover) followLaunch(ctx context.Context, old string) error {
+	if err := h.findSuccessor(ctx, old); err != nil || h.successor.ID == "" {
 		return err
 	}
-	successor, launched := lists.Find(g.Instances, func(i Instance) bool { return i.Running && i.ID != old })
-	switch {
-	case !g.runs(old):
-		return &BootError{"something else has stopped " + old + " while its successor was booting"}
-	case h.successor.ID != "" && !g.runs(h.successor.ID):
-		return &BootError{"something else has stopped the successor " + h.successor.ID + " while it was booting"}
-	case !launched:
-		failure, err := h.Cloud.LaunchFailure(ctx)
-		if failure != "" && failure != earlierFailure {
-			return &BootError{g.Name + " could not launch an instance: " + failure}
-		}
-		return err
-	case h.successor.ID == "":
-		h.Log("launched " + successor.ID + "; it gets no traffic while it boots")
-	}
-	h.successor = successor
-	deregistered, err := h.Cloud.Withhold(ctx, successor.ID)
+
+	deregistered, err := h.cloud.Withhold(ctx, h.successor.ID)
 	if deregistered && !h.deregistered {
 		h.deregistered = true
 		h.Log(fmt.Sprintf("warning: no health check keeps requests from %s, so it is deregistered while it boots; registering it again can take up to %s, "+
-			"and the API is down meanwhile", successor.ID, humanize.Duration(outage.MaxRegistration)))
+			"and the API is down meanwhile", h.successor.ID, humanize.Duration(outage.MaxRegistration)))
 	}
 	return err
 }
@@ -218,26 +194,20 @@ func (h *Handover) followLaunch(ctx context.Context, old, earlierFailure string)
 func (h *Handover) stopProbing(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
-	if err := h.Prober.Stop(ctx); err != nil {
+	if err := h.prober.Stop(ctx); err != nil {
 		h.Log("could not remove the probe of the successor: " + humanize.Line(err.Error()))
 	}
 }
 
 // Complete terminates the old instance. From its second change on, the API returns even if this process dies.
 func (h *Handover) Complete(ctx context.Context, old string) error {
-	g, err := h.Cloud.Observe(ctx)
-	if err != nil {
+	if h.started.IsZero() {
+		return &BootError{why: "the successor of " + old + " no longer runs"}
+	}
+	if err := h.checkSuccessor(ctx, old); err != nil {
 		return err
 	}
-	if h.started.IsZero() || !g.runs(h.successor.ID) {
-		return &BootError{"the successor of " + old + " no longer runs"}
-	}
-	if g.runs(old) {
-		if err := h.checkSuccessorHasNoVolume(ctx, old); err != nil {
-			return err
-		}
-	}
-	if err := h.Cloud.Register(ctx, h.successor.ID); err != nil {
+	if err := h.cloud.Register(ctx, h.successor.ID); err != nil {
 		return err
 	}
 	if err := h.retire(ctx, old); err != nil {
@@ -248,82 +218,35 @@ func (h *Handover) Complete(ctx context.Context, old string) error {
 
 // restoreGroup restores the health check first, since only an enlarged group shows a later process that something is left to undo.
 func (h *Handover) restoreGroup(ctx context.Context) error {
-	if err := h.Cloud.RestoreHealthCheck(ctx); err != nil {
+	if err := h.cloud.RestoreHealthCheck(ctx); err != nil {
 		return err
 	}
-	return h.Cloud.Shrink(ctx)
-}
-
-func (h *Handover) checkSuccessorHasNoVolume(ctx context.Context, old string) error {
-	volumes, err := h.Cloud.EtcdVolumes(ctx, h.successor.ID)
-	if err != nil {
-		return fmt.Errorf("list the etcd volumes of %s: %w", h.successor.ID, err)
-	}
-	if len(volumes) > 0 {
-		return &BootError{fmt.Sprintf("the successor %s has attached %s while %s still runs, so it does not have etcd's current data (see muster explain MU717)",
-			h.successor.ID, strings.Join(volumes, ", "), old)}
-	}
-	return nil
+	return h.cloud.Shrink(ctx)
 }
 
 // Settle ends a handover that has failed or was interrupted, and otherwise does nothing. It does not need the API. While the old
 // instance runs, it has the volumes, and the successor is removed. Afterwards the handover is completed.
 func (h *Handover) Settle(ctx context.Context) error {
 	booted, started := h.successor.ID, h.started
-	*h = Handover{Config: h.Config}
+	*h = *New(h.cloud, h.prober, h.Config)
 
-	g, err := h.Cloud.Observe(ctx)
+	g, err := h.cloud.Observe(ctx)
 	if err != nil || !g.Enlarged {
 		return err
 	}
-	kept, found := g.InstanceToKeep()
-	if found {
-		if err := h.Cloud.Register(ctx, kept.ID); err != nil {
+	if kept, found := g.InstanceToKeep(); found {
+		if err := h.cloud.Register(ctx, kept.ID); err != nil {
 			return err
 		}
 	}
-	for _, i := range g.Instances {
-		if i.ID == kept.ID {
-			continue
-		}
 
-		reason := "it was launched to succeed " + kept.ID + ", and has never served"
-		if i.ID == booted && !started.IsZero() && time.Since(started) > outage.MaxWait-outage.AddonDrain {
-			reason += "; its back-off has grown for " + humanize.Duration(time.Since(started).Round(time.Second)) + ", and would prolong the outage"
-		}
-		if i.Running {
-			if err := h.Discarding(i.ID, reason); err != nil {
-				return err
-			}
-		}
-
-		if err := h.retire(ctx, i.ID); err != nil {
-			return err
-		}
+	remarks := map[string]string{}
+	if waited := time.Since(started); !started.IsZero() && waited > outage.MaxWait-outage.AddonDrain {
+		remarks[booted] = "; its back-off has grown for " + humanize.Duration(waited.Round(time.Second)) + ", and would prolong the outage"
 	}
-	return h.restoreGroup(ctx)
-}
-
-func (h *Handover) retire(ctx context.Context, id string) error {
-	if err := h.CheckLock(ctx); err != nil {
+	if err := h.removeSurplus(ctx, g, remarks); err != nil {
 		return err
 	}
-	return h.Cloud.Retire(ctx, id)
-}
 
-func (g Group) runs(id string) bool {
-	return slices.ContainsFunc(g.Instances, func(i Instance) bool { return i.ID == id && i.Running })
-}
-
-// InstanceToKeep returns the running instance that has the etcd volumes, or is the first to get them: the old one, else one that
-// serves, else the oldest.
-func (g Group) InstanceToKeep() (_ Instance, found bool) {
-	running := slices.DeleteFunc(slices.Clone(g.Instances), func(i Instance) bool { return !i.Running })
-	if len(running) == 0 {
-		return Instance{}, false
-	}
-	return slices.MinFunc(running, func(a, b Instance) int {
-		return cmp.Or(lists.TrueFirst(a.Outdated, b.Outdated), lists.TrueFirst(a.Serving, b.Serving),
-			lists.TrueFirst(!a.Launched.IsZero(), !b.Launched.IsZero()), a.Launched.Compare(b.Launched))
-	}), true
+	return h.restoreGroup(ctx)
 }
