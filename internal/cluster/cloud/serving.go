@@ -77,6 +77,14 @@ func isKopsBefore136OrUnknown(version string) bool {
 // process can restore kOps's. An API server that waits for etcd passes kOps's check, and fails this one.
 const StrictCheckPath = "/muster-handover"
 
+func (l Listener) hasStrictCheck() bool { return l.Check == "HTTPS "+StrictCheckPath }
+
+// HasStrictCheck reports whether any listener of the API has the check of [StrictCheckPath].
+func (o *Observation) HasStrictCheck() bool {
+	lb, _ := o.APIBalancer()
+	return slices.ContainsFunc(lb.Listeners, Listener.hasStrictCheck)
+}
+
 // PassingStrictCheck returns the instances that pass the check of [StrictCheckPath] behind each listener of the API. If there is any, an
 // API server that waits for etcd gets no requests. It returns none if one of those listeners has another check.
 func (o *Observation) PassingStrictCheck() (ids []string) {
@@ -91,7 +99,7 @@ func (o *Observation) PassingStrictCheck() (ids []string) {
 
 		listeners++
 		for _, t := range l.Targets {
-			if l.Check == "HTTPS "+StrictCheckPath && t.Health == TargetHealthy {
+			if l.hasStrictCheck() && t.Health == TargetHealthy {
 				passed[t.ID]++
 			}
 		}

@@ -92,6 +92,15 @@ func (p *Problem) LaunchesSuccessorFirst() bool {
 	return p.Via != Lab && p.Cloud == cluster.AWS && p.controlPlaneNodeCount() == 1 && len(p.GroupsWithRole(cluster.RoleControlPlane)) == 1
 }
 
+// LaunchesSuccessorsEarly reports whether Muster tries to launch the successor of each of several control-plane nodes before its drain. That
+// needs a group for each node, and a Network Load Balancer alone in front of them.
+func (p *Problem) LaunchesSuccessorsEarly() bool {
+	nodes := p.controlPlaneNodeCount()
+	hasGroupEach := nodes > 1 && len(p.GroupsWithRole(cluster.RoleControlPlane)) == nodes
+
+	return p.Via != Lab && p.Cloud == cluster.AWS && hasGroupEach && p.Endpoints != Addresses && !p.HasServingClassic()
+}
+
 // The estimates of a handover, with each limit of the kubelet's back-off.
 var (
 	defaultHandover = sync.OnceValue(func() outage.Estimate { return outage.Expected(outage.DefaultMaxBackOff) })

@@ -138,6 +138,10 @@ func (p *Problem) describeLimitWithTerraform() string {
 
 // minutesPerControlPlaneNode is the planning figure for draining, replacing and verifying one control-plane node.
 func (p *Problem) minutesPerControlPlaneNode() int {
+	if p.LaunchesSuccessorsEarly() {
+		return 5 // the drain passes while the successor boots, and both while the load balancer registers that
+	}
+
 	minutes := 10 + p.healthCheckMinutes()
 	if p.controlPlaneNodeCount() > 1 && p.Via != Lab && p.HasServingClassic() {
 		minutes += 5 // kOps has it drain connections for 300 s (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go:281)

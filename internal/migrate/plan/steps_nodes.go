@@ -166,6 +166,13 @@ func (p *Problem) replaceControlPlaneOnAWS() []string {
 	if p.LaunchesSuccessorFirst() {
 		return []string{"its Auto Scaling group launches the successor first; once that has booted, the old node is drained and terminated"}
 	}
+	if p.LaunchesSuccessorsEarly() {
+		return []string{
+			"elasticloadbalancing:ModifyTargetGroup: checks the API servers over HTTPS until the step ends, so that one which boots gets no requests",
+			"for each node in turn, its Auto Scaling group launches the successor; meanwhile the old node is deregistered from the load balancer, drained and terminated",
+			"if the API servers fail that check, or two nodes share a zone, each successor is launched only after the termination, which takes longer",
+		}
+	}
 	return p.linesIfOnAWS("each node in turn is deregistered from the load balancer, drained and terminated; its Auto Scaling group launches the replacement")
 }
 

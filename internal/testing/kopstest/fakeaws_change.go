@@ -147,6 +147,14 @@ func (p FakeAWS) setStrictCheck(ctx context.Context, isStrict bool) error {
 	})
 }
 
+// IsCrossZone implements step.Machines. kOps 1.36 turns that on with the port for workers (v1.36.3:pkg/model/awsmodel/api_loadbalancer.go:268).
+func (p FakeAWS) IsCrossZone(ctx context.Context, balancer string) (bool, error) {
+	s, err := p.Read(ctx)
+	servesWorkers := func(b FakeBalancer) bool { return "arn:"+b.Name == balancer && slices.Contains(b.Ports, 3988) }
+
+	return slices.ContainsFunc(s.Balancers, servesWorkers), err
+}
+
 // Withhold implements step.Machines.
 func (p FakeAWS) Withhold(ctx context.Context, id string) (leftAPI bool, _ error) {
 	s, err := p.Read(ctx)

@@ -128,7 +128,7 @@ var changePermissions = map[action]string{
 	deregisterInstances:        "deregister a control-plane node from the Classic Load Balancer",
 	deregisterTargets:          "deregister an instance from its load balancers",
 	describeActivities:         "read why an Auto Scaling group launches no instance",
-	describeBalancerAttributes: "read whether cross-zone load balancing is on, which a rollback restores",
+	describeBalancerAttributes: "read whether cross-zone load balancing is on, which a rollback restores and a faster replacement of the control plane needs",
 	describeMembers:            "find the Auto Scaling group of an instance",
 	describeTemplates:          "verify that a launch template belongs to the cluster",
 	detachClassic:              "detach the Classic Load Balancer before it is deleted",

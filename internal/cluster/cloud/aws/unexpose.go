@@ -28,7 +28,7 @@ func (o *Operator) ReadAccess(ctx context.Context, want cloud.Exposure) (access 
 	if want.Balancer == "" {
 		return access, nil
 	}
-	enabled, err := o.isCrossZone(ctx, want.Balancer)
+	enabled, err := o.IsCrossZone(ctx, want.Balancer)
 	if err != nil {
 		return access, err
 	}
@@ -38,7 +38,11 @@ func (o *Operator) ReadAccess(ctx context.Context, want cloud.Exposure) (access 
 
 const crossZoneAttribute = "load_balancing.cross_zone.enabled"
 
-func (o *Operator) isCrossZone(ctx context.Context, balancer string) (bool, error) {
+// IsCrossZone reports whether each address of a load balancer sends to the targets of all zones.
+func (o *Operator) IsCrossZone(ctx context.Context, balancer string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+
 	out, err := callUnrecorded(ctx, describeBalancerAttributes, balancer, o.elbv2.DescribeLoadBalancerAttributes,
 		&elbv2.DescribeLoadBalancerAttributesInput{LoadBalancerArn: &balancer})
 	if err != nil {
@@ -59,7 +63,7 @@ func (o *Operator) setCrossZone(ctx context.Context, balancer string, enabled bo
 	}
 
 	return o.awaitShown(ctx, "the setting for cross-zone load balancing", func(ctx context.Context) (bool, error) {
-		now, err := o.isCrossZone(ctx, balancer)
+		now, err := o.IsCrossZone(ctx, balancer)
 		return now == enabled, err
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -83,11 +84,19 @@ func newQuorumSetup(t *testing.T, size int, changes ...func(*setup, kopstest.Fak
 	base.stopBooter()
 	base.poll = 5 * time.Second
 	base.boot(base.poll)
+	return awaitControlPlaneStep(base, aws, size)
+}
+
+// awaitControlPlaneStep migrates a cluster until its control plane is to be replaced.
+func awaitControlPlaneStep(base *setup, aws kopstest.FakeAWS, size int) *quorumSetup {
 	f := base.plan(cluster.None)
 	if r, progress := base.reconcileOnce(f, reconcile.Config{Gates: base.until(f, numberOf(f, plan.StepRollControlPlane)-1)}, nil); !strings.Contains(r.Why, farEnough) {
-		t.Fatalf("%+v\n%s", r, progress)
+		base.t.Fatalf("%+v\n%s", r, progress)
 	}
-	return &quorumSetup{setup: base, aws: aws, plan: f, size: size, original: running(base.group(controlPlaneGroup))}
+
+	s := &quorumSetup{setup: base, aws: aws, plan: f, size: size}
+	s.original = s.controlPlaneIDs()
+	return s
 }
 
 func (s *quorumSetup) must(err error) {
@@ -97,11 +106,16 @@ func (s *quorumSetup) must(err error) {
 	}
 }
 
-// controlPlane returns the control plane's group and its instances.
-func (s *quorumSetup) controlPlane() (kopstest.FakeGroup, []kopstest.FakeInstance) {
+// controlPlane returns the fake AWS, and the control plane's instances.
+func (s *quorumSetup) controlPlane() (kopstest.FakeState, []kopstest.FakeInstance) {
 	state, err := s.aws.Read(context.WithoutCancel(s.t.Context()))
 	s.must(err)
-	return state.Groups[0], slices.DeleteFunc(state.Instances, func(i kopstest.FakeInstance) bool { return i.Group != controlPlaneGroup })
+	return state, slices.DeleteFunc(slices.Clone(state.Instances), func(i kopstest.FakeInstance) bool { return !strings.HasPrefix(i.Group, "control-plane-") })
+}
+
+func (s *quorumSetup) controlPlaneIDs() []string {
+	_, instances := s.controlPlane()
+	return lists.Map(instances, func(i kopstest.FakeInstance) string { return i.ID })
 }
 
 func (s *quorumSetup) apiWorks() bool {
@@ -119,9 +133,10 @@ func (s *quorumSetup) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // markUnhealthyTargets marks the control-plane instances that the load balancer would not find healthy.
 func (s *quorumSetup) markUnhealthyTargets(o *cloud.Observation) {
-	for _, i := range o.Groups[0].Instances {
-		if s.kube.Node(i.ID) == nil || !s.apiWorks() {
-			targetHealth(i.ID, cloud.TargetUnhealthy)(o)
+	apiWorks := s.apiWorks()
+	for _, id := range s.controlPlaneIDs() {
+		if s.kube.Node(id) == nil || !apiWorks {
+			targetHealth(id, cloud.TargetUnhealthy)(o)
 		}
 	}
 }
@@ -173,11 +188,22 @@ const farEnough = "the test stops here"
 func (s *quorumSetup) wantSettled(when string) {
 	s.t.Helper()
 	time.Sleep(2 * s.poll) // until the Nodes of terminated instances are gone
-	g, instances := s.controlPlane()
-	state, err := s.aws.Read(s.t.Context())
-	s.must(err)
-	if g.Size != s.size || g.EnlargedFrom != 0 || state.StrictCheck || len(instances) != s.size || !s.apiWorks() {
-		s.t.Errorf("%s: the group has size %d (enlarged from %d) and %d instances; the API works: %t", when, g.Size, g.EnlargedFrom, len(instances), s.apiWorks())
+	state, instances := s.controlPlane()
+
+	size := 0
+	for _, g := range state.Groups {
+		if g.Role == cluster.RoleControlPlane {
+			size += g.Size
+		}
+		if g.EnlargedFrom != 0 {
+			s.t.Errorf("%s: %s is left enlarged", when, g.Name)
+		}
+	}
+	if size != s.size || state.StrictCheck || len(instances) != s.size || !s.apiWorks() {
+		s.t.Errorf("%s: the control plane has size %d and %d instances; the health check is strict: %t; the API works: %t", when, size, len(instances), state.StrictCheck, s.apiWorks())
+	}
+	if slices.ContainsFunc(instances, func(i kopstest.FakeInstance) bool { return i.Out || i.Detached }) {
+		s.t.Errorf("%s: a control-plane node is left out of its group or the load balancer: %+v", when, instances)
 	}
 	if r := s.remains(s.aws); len(r.Cordoned) > 0 {
 		s.t.Errorf("%s: %v are left cordoned", when, r.Cordoned)

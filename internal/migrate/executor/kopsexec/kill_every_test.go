@@ -10,6 +10,10 @@ func TestAMigrationRollsBackAfterAKillAtEveryPoint(t *testing.T) { killAndRollBa
 
 func TestAHandoverIsResumedOrRolledBackAfterAKillAtEveryPoint(t *testing.T) { killHandover(t, 1) }
 
+func TestEarlyHandoversAreResumedOrRolledBackAfterAKillAtEveryPoint(t *testing.T) {
+	killEarlyHandovers(t, 1)
+}
+
 func TestARecoveryResumesAfterAKillAtEveryPoint(t *testing.T) { killRecovery(t, 1) }
 
 func TestEveryShapeOfClusterRollsBackFromEveryStep(t *testing.T) { migrateAndRollBack(t, 1) }

@@ -14,6 +14,10 @@ func TestAMigrationByKopsThatIsKilledAnywhereGoesBackToWhereItBegan(t *testing.T
 
 func TestAHandoverThatIsKilledAnywhereLeavesNoInstanceOver(t *testing.T) { killHandover(t, 17) }
 
+func TestEarlyHandoversThatAreKilledAnywhereLeaveNoInstanceOver(t *testing.T) {
+	killEarlyHandovers(t, 19)
+}
+
 func TestARecoveryThatIsKilledAnywhereIsResumed(t *testing.T) { killRecovery(t, 13) }
 
 func TestEveryShapeOfClusterMigratesAndRollsBack(t *testing.T) { migrateAndRollBack(t, 7) }

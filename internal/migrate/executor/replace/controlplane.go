@@ -30,7 +30,11 @@ func (c *rollCluster) addControlPlaneState(instance *roll.Instance, inv *invento
 	if _, balanced := inv.Cloud.APIBalancer(); balanced && c.env.OnAWS() && inv.DesiredControlPlaneSize() > 1 {
 		// The Node need not be Ready: its CNI may be waiting for something that only the API server provides.
 		ready := n != nil && inv.readyStaticPods["kube-apiserver-"+n.Name]
-		instance.Target = &roll.Target{Registered: inv.Cloud.IsAPITarget(i.ID), APIServerReady: ready, OnlyAPI: g.OnlyAPITargets}
+		isAnother := func(id string) bool { return id != i.ID }
+		instance.Target = &roll.Target{
+			Registered: inv.Cloud.IsAPITarget(i.ID), APIServerReady: ready, OnlyAPI: g.OnlyAPITargets,
+			StrictCheck: inv.Cloud.HasStrictCheck(), Guarded: slices.ContainsFunc(inv.Cloud.PassingStrictCheck(), isAnother),
+		}
 	}
 }
 

@@ -26,23 +26,34 @@ func (r *Replacer) newHandover(sup reconcile.Supervisor) roll.Handover {
 	if !r.env.OnAWS() || !r.env.Problem.LaunchesSuccessorFirst() {
 		return nil
 	}
-	group := &onlyControlPlaneGroup{Replacer: r, name: r.env.Problem.GroupsWithRole(cluster.RoleControlPlane)[0].Name}
-	return handover.New(group, bootprobe.Boot{Kube: r.env.Kube, PauseImage: group.pauseImage}, handover.Config{
-		CheckLock: sup.CheckLock, Discarding: sup.Discarding, Log: sup.Log, Interval: r.env.Poll, BootTimeout: r.env.JoinWithin,
-	})
+	group := &controlPlaneGroup{Replacer: r, name: r.env.Problem.GroupsWithRole(cluster.RoleControlPlane)[0].Name}
+	return handover.New(group, bootprobe.Boot{Kube: r.env.Kube, PauseImage: group.pauseImage}, r.handoverConfig(sup))
+}
+
+func (r *Replacer) handoverConfig(sup reconcile.Supervisor) handover.Config {
+	return handover.Config{CheckLock: sup.CheckLock, Discarding: sup.Discarding, Log: sup.Log, Interval: r.env.Poll, BootTimeout: r.env.JoinWithin}
 }
 
 // handoverChanges lists, for a dry run, what a handover changes for its duration.
 func (r *Replacer) handoverChanges(_ context.Context, w step.Snapshot, _ plan.Planned) ([]reconcile.Change, error) {
-	if !r.env.OnAWS() || !r.env.Problem.LaunchesSuccessorFirst() || w.Spec.API.LoadBalancer == nil {
+	var while string
+	switch {
+	case !r.env.OnAWS() || w.Spec.API.LoadBalancer == nil:
+		return nil, nil
+	case r.env.Problem.LaunchesSuccessorFirst():
+		while = "the successor boots"
+	case r.env.Problem.LaunchesSuccessorsEarly() && earlyLaunchObstacle(w) == "":
+		while = "the successors boot"
+	default:
 		return nil, nil
 	}
+
 	name := kops.AWSName("tcp", r.env.Problem.Cluster)
-	return []reconcile.Change{step.NewChange(reconcile.Update, "target group", name, "check health over HTTPS while the successor boots, and then over TCP again")}, nil
+	return []reconcile.Change{step.NewChange(reconcile.Update, "target group", name, "check health over HTTPS while "+while+", and then over TCP again")}, nil
 }
 
-// onlyControlPlaneGroup is the [handover.Cloud] of an Auto Scaling group.
-type onlyControlPlaneGroup struct {
+// controlPlaneGroup is the [handover.Cloud] of an Auto Scaling group.
+type controlPlaneGroup struct {
 	*Replacer
 	name string
 	// last and id are from the latest observation, which precedes every change.
@@ -50,15 +61,24 @@ type onlyControlPlaneGroup struct {
 	id   string
 }
 
-func (g *onlyControlPlaneGroup) Observe(ctx context.Context) (handover.Group, error) {
-	var w step.Snapshot
-	err := retry.Call(ctx, func() (err error) {
-		w, err = g.env.ObserveCloud(ctx)
-		return err
-	})
+func (g *controlPlaneGroup) Observe(ctx context.Context) (handover.Group, error) {
+	w, err := g.observeCloudPatiently(ctx)
 	if err != nil {
 		return handover.Group{}, err
 	}
+	return g.findIn(w)
+}
+
+func (r *Replacer) observeCloudPatiently(ctx context.Context) (w step.Snapshot, _ error) {
+	err := retry.Call(ctx, func() (err error) {
+		w, err = r.env.ObserveCloud(ctx)
+		return err
+	})
+	return w, err
+}
+
+// findIn makes an observation the group's latest.
+func (g *controlPlaneGroup) findIn(w step.Snapshot) (handover.Group, error) {
 	seen, ok := w.Group(g.name)
 	if !ok {
 		return handover.Group{}, fmt.Errorf("instance group %s was not observed", g.name)
@@ -72,7 +92,7 @@ func (g *onlyControlPlaneGroup) Observe(ctx context.Context) (handover.Group, er
 	})}, nil
 }
 
-func (g *onlyControlPlaneGroup) EtcdVolumes(ctx context.Context, id string) (attached []string, _ error) {
+func (g *controlPlaneGroup) EtcdVolumes(ctx context.Context, id string) (attached []string, _ error) {
 	volumes, err := g.last.EtcdVolumes(ctx)
 	for _, v := range volumes {
 		if v.Instance == id {
@@ -82,39 +102,39 @@ func (g *onlyControlPlaneGroup) EtcdVolumes(ctx context.Context, id string) (att
 	return attached, err
 }
 
-func (g *onlyControlPlaneGroup) Enlarge(ctx context.Context) error {
+func (g *controlPlaneGroup) Enlarge(ctx context.Context) error {
 	return g.env.Machines.Enlarge(ctx, g.id)
 }
 
-func (g *onlyControlPlaneGroup) Shrink(ctx context.Context) error {
+func (g *controlPlaneGroup) Shrink(ctx context.Context) error {
 	return g.env.Machines.Shrink(ctx, g.id)
 }
 
-func (g *onlyControlPlaneGroup) Retire(ctx context.Context, id string) error {
+func (g *controlPlaneGroup) Retire(ctx context.Context, id string) error {
 	return g.env.Machines.Retire(ctx, g.id, id)
 }
 
-func (g *onlyControlPlaneGroup) LaunchFailure(ctx context.Context) (string, error) {
+func (g *controlPlaneGroup) LaunchFailure(ctx context.Context) (string, error) {
 	return g.env.Machines.LaunchFailure(ctx, g.id)
 }
 
-func (g *onlyControlPlaneGroup) TightenHealthCheck(ctx context.Context) error {
+func (g *controlPlaneGroup) TightenHealthCheck(ctx context.Context) error {
 	return g.env.Machines.TightenHealthCheck(ctx, g.id)
 }
 
-func (g *onlyControlPlaneGroup) RestoreHealthCheck(ctx context.Context) error {
+func (g *controlPlaneGroup) RestoreHealthCheck(ctx context.Context) error {
 	return g.env.Machines.RestoreHealthCheck(ctx, g.id)
 }
 
-func (g *onlyControlPlaneGroup) Withhold(ctx context.Context, id string) (deregistered bool, _ error) {
+func (g *controlPlaneGroup) Withhold(ctx context.Context, id string) (deregistered bool, _ error) {
 	return g.env.Machines.Withhold(ctx, id)
 }
 
-func (g *onlyControlPlaneGroup) Register(ctx context.Context, id string) error {
+func (g *controlPlaneGroup) Register(ctx context.Context, id string) error {
 	return g.env.Machines.Register(ctx, id)
 }
 
-func (g *onlyControlPlaneGroup) pauseImage(ctx context.Context, name string) (string, error) {
+func (g *controlPlaneGroup) pauseImage(ctx context.Context, name string) (string, error) {
 	node, err := g.env.Kube.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return "", err

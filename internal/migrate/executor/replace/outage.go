@@ -37,6 +37,11 @@ func (r *Replacer) Recover(ctx context.Context, sup reconcile.Supervisor, j roll
 				return err
 			}
 		}
+		if h := r.newEarlyHandover(sup); h != nil {
+			if err := h.End(ctx); err != nil {
+				return err
+			}
+		}
 		if err := recovery.Run(ctx, recovery.Config{Cluster: c, Interval: r.env.Poll, Timeout: r.env.JoinWithin}); err != nil {
 			return c.withAdvice(ctx, err)
 		}

@@ -47,7 +47,7 @@ func (r *Replacer) newRoller(s plan.Planned, sup reconcile.Supervisor, j roll.Jo
 	}
 	if c.ControlPlane {
 		c.JoinTimeout = max(c.JoinTimeout, ControlPlaneTimeout)
-		c.Handover = r.newHandover(sup)
+		c.Handover, c.EarlyHandover = r.newHandover(sup), r.newEarlyHandover(sup)
 		c.BeforeTermination = func(ctx context.Context) error { return r.env.MarkEtcd(ctx, *observer.last.Load()) }
 	}
 	c.RecordJoining = func(ctx context.Context, can bool) error {

@@ -39,6 +39,8 @@ type Machines interface {
 	// TightenHealthCheck makes the API's target groups of a group fail an API server without etcd, until RestoreHealthCheck.
 	TightenHealthCheck(ctx context.Context, group string) error
 	RestoreHealthCheck(ctx context.Context, group string) error
+	// IsCrossZone reports whether each address of the load balancer with an ID sends to the targets of all zones.
+	IsCrossZone(ctx context.Context, balancer string) (bool, error)
 	// Withhold is StopTraffic, except where a health check has the same effect. It reports whether the instance has left a target group
 	// of the API.
 	Withhold(ctx context.Context, id string) (leftAPI bool, _ error)
