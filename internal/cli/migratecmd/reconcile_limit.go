@@ -72,7 +72,7 @@ func (o *limitOptions) changeWorkerReplacementLimit(ctx context.Context, at runS
 		return "", err
 	}
 
-	workers, away := 0, limit.Resolve(o.amount, groups).Total
+	workers, away := 0, limit.Resolve(o.amount, groups).MostAway()
 	for _, g := range groups {
 		workers += g.Size
 	}

@@ -39,10 +39,15 @@ func (p *Problem) SetLimit(c *cluster.Cluster, maxAway limit.Amount) {
 			p.Groups[i].RollingUpdate = policies[g.Name].Budget(g.Size(), p.Cloud == cluster.AWS)
 		}
 	}
-	p.MaxAway, p.MaxAwayBySpec = limit.Resolve(maxAway, p.workerGroupSizesAndBudgets()).Total, maxAway.IsZero()
+	p.MaxAway, p.MaxAwayBySpec = limit.Resolve(maxAway, p.workerGroupSizesAndBudgets()).MostAway(), maxAway.IsZero()
 	if maxAway.Percent {
 		p.MaxAwayPercent = maxAway.N
 	}
+}
+
+// LaunchesTogether reports whether the plan has said that a group's successors are launched together, unless --max-away sets a limit.
+func (p Problem) LaunchesTogether(group string) bool {
+	return slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Name == group && g.RollingUpdate.Together })
 }
 
 func (p *Problem) workerGroupSizesAndBudgets() (groups []limit.Group) {
@@ -79,19 +84,22 @@ func (p *Problem) MusterReplacesWorkers() bool { return p.whoReplacesWorkers() =
 
 // limits returns how many workers may be replaced at once when the plan runs, if the groups keep their sizes.
 func (p *Problem) limits() limit.Limits {
-	maxAway := limit.Amount{N: 1}
+	maxAway, groups := limit.Amount{N: 1}, p.workerGroupSizesAndBudgets()
 	switch p.whoReplacesWorkers() {
 	case byMuster:
 		maxAway = p.Limit()
 	case byRollingUpdate:
 		maxAway = limit.Amount{}
+		for n := range groups {
+			groups[n].Spec.Together = false
+		}
 	case byOperator, byLab:
 	}
-	return limit.Resolve(maxAway, p.workerGroupSizesAndBudgets())
+	return limit.Resolve(maxAway, groups)
 }
 
 // MaxWorkersAway returns how many workers are replaced at once at most, if the groups keep their sizes.
-func (p Problem) MaxWorkersAway() int { return p.limits().Total }
+func (p Problem) MaxWorkersAway() int { return p.limits().MostAway() }
 
 // describePace says how many workers are replaced at once, for a step's title: "up to 3 at a time".
 func (p *Problem) describePace() string {
@@ -133,7 +141,7 @@ func (p *Problem) describeLimitWithTerraform() string {
 	if p.Cloud != cluster.AWS {
 		return "--max-away does not apply"
 	}
-	return fmt.Sprintf("with reconcile --terraform, Muster replaces %d at a time across all instance groups", limit.Resolve(p.Limit(), p.workerGroupSizesAndBudgets()).Total)
+	return fmt.Sprintf("with reconcile --terraform, Muster replaces %d at a time across all instance groups", limit.Resolve(p.Limit(), p.workerGroupSizesAndBudgets()).MostAway())
 }
 
 // minutesPerControlPlaneNode is the planning figure for draining, replacing and verifying one control-plane node.

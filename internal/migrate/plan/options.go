@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"time"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/kops"
@@ -18,6 +20,8 @@ type Options struct {
 	CreateBalancer     bool // implied where the spec has a load balancer
 	// MaxAway limits the workers that are away at once in all groups together. Default: the spec's rollingUpdate.
 	MaxAway limit.Amount
+	// Soak is how long the first pod of a workload runs on a new worker before most others follow. Default: [limit.DefaultSoak].
+	Soak *time.Duration
 	// KopsVersion is that of the binary that migrates. Default: the patch that Muster advises.
 	KopsVersion string
 	// PreviousKops is the version that last updated the cluster. Default: the latest patch of its release.

@@ -99,6 +99,8 @@ type Problem struct {
 	MaxAwayPercent int `json:"maxAwayPercent,omitempty"`
 	// MaxAwayBySpec says that MaxAway follows from the spec's rollingUpdate, since there was no --max-away.
 	MaxAwayBySpec bool `json:"maxAwayBySpec,omitempty"`
+	// SoakSeconds is the value of --soak; nil if there was none. A run uses [Problem.Soak].
+	SoakSeconds *int `json:"soakSeconds,omitempty"`
 	// TrafficWaits is how often a replacement is expected to wait until a load balancer of an application uses a new target.
 	TrafficWaits int `json:"trafficWaits,omitempty"`
 	// CNIRestarts is in how many batches the CNI is expected to restart its pods after the update; 0 if they keep running.
@@ -168,7 +170,7 @@ func (p Problem) MigratingKops() string { return p.Release().VersionOr(p.OtherPa
 func (p Problem) Options() Options {
 	return Options{
 		To: p.To, ToKops: p.ToKops, Via: p.Via, Endpoints: p.Endpoints, NoTemporaryChanges: p.NoTemporaryChanges, CreateBalancer: p.CreateBalancer, MaxAway: p.Limit(),
-		KopsVersion: p.OtherPatch, Planned: true, Upgrade: p.Upgrade, PreserveHosts: p.PreserveHosts,
+		Soak: p.chosenSoak(), KopsVersion: p.OtherPatch, Planned: true, Upgrade: p.Upgrade, PreserveHosts: p.PreserveHosts,
 	}
 }
 
@@ -196,6 +198,9 @@ func (p Problem) ReplanCommand(t shell.Target) shell.Line {
 	}
 	if maxAway := p.Limit(); !maxAway.IsZero() {
 		command = command.Flag("--max-away", maxAway.String())
+	}
+	if soak := p.chosenSoak(); soak != nil {
+		command = command.Flag("--soak", soak.String())
 	}
 	return command.Add("-o plan.yaml")
 }

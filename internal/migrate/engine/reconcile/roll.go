@@ -32,6 +32,9 @@ type Roller interface {
 
 // ReplacementAction returns the action under which the replacement of one instance is journaled and displayed.
 func ReplacementAction(r roll.Replacement, canary bool) Action {
+	if r.OnlyLaunch {
+		return Action{ID: runstate.CanaryPrefix + r.ID, What: "launch the successor of " + r.ID + " in " + r.Group, Group: r.Group, Node: r.ID, Canary: true}
+	}
 	return Action{ID: "replace/" + r.ID, What: "replace " + r.ID + " of " + r.Group, Group: r.Group, Node: r.ID, Canary: canary, Replaces: 1}
 }
 
@@ -75,7 +78,9 @@ func (d *driver) newRoller(s plan.Planned, a Action, output *outputLog) (Roller,
 func (d *driver) rollJournal() roll.Journal {
 	return roll.Journal{
 		Original: d.pos.Original, FailedBefore: d.pos.FailedBefore, Terminating: maps.Clone(d.pos.Terminating), Worked: maps.Clone(d.pos.Worked),
-		Unfinished: lists.Map(d.openReplacements(), func(a Action) roll.Replacement { return roll.Replacement{Group: a.Group, ID: a.Node} }),
+		Unfinished: lists.Map(d.openReplacements(), func(a Action) roll.Replacement {
+			return roll.Replacement{Group: a.Group, ID: a.Node, OnlyLaunch: a.Replaces == 0}
+		}),
 	}
 }
 
@@ -107,6 +112,10 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 	case err == nil:
 		d.Progress.Outcome(a, "")
 	case errors.Is(err, roll.ErrPaused):
+		if errors.Is(err, roll.ErrPausedMidway) {
+			out.Evidence = d.cleanUp(roller.CleanUp, RollCleanupTimeout)
+			out.Cleanup, out.Running = sup.cleanup, d.observeRunningMachines()
+		}
 		e.Result, err = runstate.EndedPaused, errRollPaused
 	default:
 		if stopped.Ended == "" {
@@ -166,18 +175,20 @@ func (d *driver) observeRunningMachines() []journal.Machine {
 }
 
 func (s *supervisor) replacementActionFor(r roll.Replacement) Action {
-	if a, ok := s.replacements[r.ID]; ok {
+	if a, ok := s.replacements[r.ID]; ok && r.OnlyLaunch == (a.Replaces == 0) {
 		return a
 	}
 	return ReplacementAction(r, s.step.ID.IsCanary())
 }
 
-// Controls reads the operator's current --max-away, and whether a pause or an abort must halt the rolling update.
+// Controls reads the operator's current --max-away and --soak, and whether a pause or an abort must halt the rolling update.
 func (s *supervisor) Controls(ctx context.Context) (roll.Controls, error) {
 	d := s.d
 	c, err := d.readControl(ctx)
 
-	return roll.Controls{MaxAway: c.Limit(d.Plan.Problem.Limit()), Pause: c.Paused != nil || d.isAbortDue(c)}, err
+	p := d.Plan.Problem
+
+	return roll.Controls{MaxAway: c.Limit(p.Limit()), Soak: c.SoakTime(p.Soak()), Pause: c.Paused != nil || d.isAbortDue(c)}, err
 }
 
 func (s *supervisor) CheckLock(ctx context.Context) error { return s.d.checkLock(ctx) }

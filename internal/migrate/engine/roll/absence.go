@@ -46,11 +46,15 @@ type AbsenceError struct {
 
 func (e *AbsenceError) Error() string { return e.Why }
 
-// isKeptForPods reports whether an instance must not be terminated, because pods that it had do not run elsewhere yet.
+// isKeptForPods reports whether an instance must not be terminated, because pods that it had do not run elsewhere yet, or may have to return.
 func (v *view) isKeptForPods(i *instanceView) bool {
 	if !i.mayRunPods() {
 		return false
 	}
+	if v.Soak.Keeps[i.Node.Name] {
+		return true
+	}
+
 	for _, a := range v.Absences {
 		if slices.Contains(a.Keeps, i.Node.Name) {
 			return true

@@ -48,6 +48,12 @@ type action struct {
 	handsOver bool
 	// deregisters marks a drain during which the instance is deregistered; see [Target.OnlyAPI].
 	deregisters bool
+	// onlyLaunch marks a detachment after which the instance is left to the next roll.
+	onlyLaunch bool
+}
+
+func (a action) replacement() Replacement {
+	return Replacement{Group: a.group, ID: a.instance.ID, OnlyLaunch: a.onlyLaunch}
 }
 
 // String describes an action as it begins. A termination is announced by the [Supervisor] instead.

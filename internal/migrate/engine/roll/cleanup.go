@@ -41,7 +41,7 @@ func planCleanup(v *view, g *groupView) cleanup {
 			continue
 		}
 
-		touched := i.Outdated && (i.inProgress() || v.history.findReplacement(i.ID) != nil)
+		touched := i.Outdated && (i.inProgress() || i.staysForNow || v.history.findReplacement(i.ID) != nil)
 		isWithheld := i.hasBegun(withholdTraffic) || i.Target != nil && !i.Target.Registered
 		isNewMember := !i.Outdated && !i.Detached && !i.Stopped
 		switch {

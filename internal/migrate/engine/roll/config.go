@@ -34,7 +34,7 @@ type Config struct {
 type Options struct {
 	// ControlPlane selects the control plane instead of the workers.
 	ControlPlane bool
-	// Canary ends the roll when each group has one new node that is available.
+	// Canary ends the roll when each group has one new node that is available. A group without a limit keeps its old node for the next roll.
 	Canary bool
 	// Rollback lets the roll replace broken nodes that the migration launched, instead of stopping at them.
 	Rollback bool
@@ -56,7 +56,9 @@ type Options struct {
 type Controls struct {
 	// MaxAway is the limit for workers; zero means the spec's.
 	MaxAway limit.Amount
-	// Pause makes the roll finish the replacements in progress, and return [ErrPaused].
+	// Soak is how long the first pod of a workload runs on a new worker before most others follow; see [Soak].
+	Soak time.Duration
+	// Pause makes the roll return [ErrPaused]. It first finishes the replacements in progress, unless that would take long.
 	Pause bool
 }
 
@@ -81,7 +83,11 @@ func (j Journal) launchedByRun(id string) bool { return j.Original != nil && !j.
 func (j Journal) IsUnproven(id string) bool { return j.launchedByRun(id) && !j.Worked[id] }
 
 // Replacement names an outdated instance that is replaced.
-type Replacement struct{ Group, ID string }
+type Replacement struct {
+	Group, ID string
+	// OnlyLaunch is true if the replacement ends when the successor is available, as a canary's may.
+	OnlyLaunch bool
+}
 
 // Cluster observes a cluster and changes its Nodes. Its methods are idempotent and safe for concurrent use, and have
 // deadlines of their own.

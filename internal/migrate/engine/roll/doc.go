@@ -16,6 +16,7 @@
 //   - It also validates before each drain, and requires the control plane's static pods and each member of etcd to work.
 //   - It stops a working pod only when its successor is ready or has been tried, and terminates a drained node only when its pods run
 //     elsewhere; see package workload.
+//   - It keeps old workers while their workloads soak on the new ones; see soak.go.
 //   - It waits for the operator to replace a group with drainAndTerminate: false.
 //   - It stops at a detached instance that has no Node and is older than the run. kOps terminates it, although it may be a working
 //     machine whose Node was deleted.
@@ -25,6 +26,8 @@
 //
 // A roll waits less:
 //
+//   - Where the spec sets no limit, it launches all successors together after the canary, and drains the old workers when those have joined.
+//     If the cloud refuses launches, it goes on with fewer; see together.go.
 //   - It replaces several groups at once, and starts the next replacement as soon as one ends.
 //   - It validates at each observation and after each of its changes, where kOps does every 30 s.
 //   - It tests a new worker's pod network while the worker's own pods start and settle.

@@ -19,6 +19,9 @@ type history struct {
 	launchedOutdated map[string]int
 	// shortSince holds, by group, since when it has lacked instances without launching any.
 	shortSince map[string]time.Time
+	// room holds, by group, how many extra instances it gets since the cloud has refused more. wasRefused is true once it has refused any.
+	room       map[string]int
+	wasRefused bool
 	// workers are those of the last snapshot, by ID. losses counts the ones that have ended without the roll since it last finished a
 	// replacement.
 	workers map[string]Instance
@@ -32,6 +35,7 @@ type history struct {
 	running    int       // actions in progress
 	observed   bool      // there has been a complete snapshot
 	progressed time.Time // when a replacement or a rollout last advanced
+	moved      time.Time // when a replacement last finished, or a workload soaked
 	failed     time.Time // when the cluster as a whole last failed validation, or could not be observed
 }
 
@@ -76,7 +80,7 @@ type replacement struct {
 func newHistory(now time.Time, unfinished []Replacement) *history {
 	h := &history{
 		instances: map[string]*instanceHistory{}, tainting: map[string]bool{}, tainted: map[string]bool{}, vacated: map[string]time.Time{},
-		launchedOutdated: map[string]int{}, shortSince: map[string]time.Time{}, progressed: now,
+		launchedOutdated: map[string]int{}, shortSince: map[string]time.Time{}, room: map[string]int{}, progressed: now,
 	}
 	for _, r := range unfinished {
 		h.replacements = append(h.replacements, &replacement{Replacement: r})
@@ -98,6 +102,9 @@ func (h *history) observe(s Snapshot, o Options) {
 			h.progressed = s.Time
 		}
 	}
+	if s.Soak.Workloads > 0 {
+		h.progressed, h.moved = s.Time, s.Time
+	}
 	for _, r := range s.Rollouts {
 		if r.Advanced.After(h.progressed) {
 			h.progressed = r.Advanced
@@ -107,6 +114,7 @@ func (h *history) observe(s Snapshot, o Options) {
 	h.noteLosses(s)
 	for _, g := range s.Groups {
 		h.noteShortage(g, s.Time)
+		h.wasRefused = h.wasRefused || !g.ControlPlane && h.isRefused(g.Name, s.Time)
 		for _, i := range g.Instances {
 			h.recordOf(g, i, s.Time, o).updateHealthTimes(i, s.Time, o)
 		}
@@ -224,7 +232,7 @@ func (h *history) beginAction(a action, now time.Time) {
 		return
 	}
 	if h.findReplacement(id) == nil {
-		h.replacements = append(h.replacements, &replacement{Group: a.group, ID: id})
+		h.replacements = append(h.replacements, &replacement{Replacement: a.replacement()})
 	}
 	h.findReplacement(id).began = now
 }
@@ -252,17 +260,19 @@ func (h *history) endAction(a action, succeeded bool, now time.Time) {
 
 func (h *history) finishReplacement(done *replacement, now time.Time) {
 	h.replacements = slices.DeleteFunc(h.replacements, func(r *replacement) bool { return r == done })
-	h.progressed, h.losses = now, 0
+	h.progressed, h.moved, h.losses = now, now, 0
 }
 
 func (h *history) hasRunningActions() bool { return h.running > 0 }
 
 // isRunning reports whether a kind of action is in progress on any instance.
-func (h *history) isRunning(v verb) bool {
+func (h *history) isRunning(v verb) bool { return h.countRunning(v) > 0 }
+
+func (h *history) countRunning(v verb) (n int) {
 	for _, r := range h.instances {
 		if r.running == v {
-			return true
+			n++
 		}
 	}
-	return false
+	return n
 }

@@ -52,11 +52,12 @@ func (h *history) noteShortage(g Group, now time.Time) {
 }
 
 // overdueShortages returns the groups of workers that have been unable to launch an instance for too long, as without Spot capacity. A
-// drain may be waiting for that instance, so the roll is not idle.
+// drain may be waiting for that instance, so the roll is not idle. It goes on for as long as other replacements do.
 func (v *view) overdueShortages() (failures []Failure) {
 	for _, g := range v.groups {
 		since, isShort := v.history.shortSince[g.Name]
-		if isShort && !g.ControlPlane && v.hasWork(g) && v.Time.Sub(since) >= v.JoinTimeout+v.MinReady {
+		isOverdue := min(v.Time.Sub(since), v.Time.Sub(v.history.moved)) >= v.JoinTimeout+v.MinReady
+		if isShort && isOverdue && !g.ControlPlane && v.hasWork(g) {
 			failures = append(failures, g.tooFewInstancesFailure())
 		}
 	}

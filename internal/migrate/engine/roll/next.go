@@ -8,7 +8,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
 // decision is what a roll does next.
@@ -19,6 +18,10 @@ type decision struct {
 	actions  []action
 	// waiting says what the roll waits for, other than its own actions.
 	waiting string
+	// soaks is true if that is the soak.
+	soaks bool
+	// shrinkage is a batch that has to become smaller. A decision that has one has nothing else.
+	shrinkage *shrinkage
 	// launchLate is why the roll has to go on without its [EarlyHandover]. A decision that has a reason has nothing else.
 	launchLate string
 	// stop is why the roll cannot go on.
@@ -60,6 +63,12 @@ func decideNext(v *view) decision {
 	if finished := v.finishedReplacements(len(blockers) > 0); len(finished) > 0 {
 		return decision{finished: finished}
 	}
+	if v.Pause && v.pausesMidway() {
+		return decision{stop: ErrPausedMidway}
+	}
+	if s := v.findShrinkage(); s != nil {
+		return decision{shrinkage: s}
+	}
 	if actions := newScheduler(v, len(blockers) > 0 || v.awaitsPods()).chooseNextActions(); len(actions) > 0 {
 		return decision{actions: actions}
 	}
@@ -76,6 +85,8 @@ func decideNext(v *view) decision {
 		return decision{stop: fmt.Errorf("no replacement has advanced for %s; a new node may be alternating between Ready and NotReady", humanize.Duration(v.JoinTimeout))}
 	case stalled:
 		return v.timedOut(pending)
+	case len(pending) == 0 && v.awaitsSoak():
+		return decision{waiting: v.Soak.describe(), soaks: true}
 	}
 
 	return decision{waiting: v.describeWait(pending)}
@@ -131,29 +142,28 @@ type scheduler struct {
 	nodesFail bool // and not only because of pods that can move
 	actions   []action
 
-	free        int  // replacements that may begin, in all groups together
-	freeDrains  int  // nodes that may be taken out of service, in all groups together
-	terminating bool // a termination is in progress
+	// free is how many replacements may begin, and freeDrains how many nodes may be taken out of service, in all groups that have a limit.
+	free, freeDrains int
+	// detaching and terminating count those calls.
+	detaching, terminating int
+	// holdsDrains is true while the groups without a limit wait for their successors.
+	holdsDrains bool
 }
 
 // newScheduler prepares to choose a rolling update's next actions. blocked means that no working node may be removed.
 func newScheduler(v *view, blocked bool) *scheduler {
-	s := &scheduler{view: v, blocked: blocked, nodesFail: len(v.nodeBlockers()) > 0, freeDrains: v.total}
+	s := &scheduler{
+		view: v, blocked: blocked, nodesFail: len(v.nodeBlockers()) > 0, free: v.total, freeDrains: v.total,
+		detaching: v.history.countRunning(detach), terminating: v.history.countRunning(terminate), holdsDrains: v.awaitsSuccessors(),
+	}
 
-	newNodes, away := 0, 0
 	for _, g := range v.groups {
-		if g.rolled {
-			newNodes += g.availableNewNodeCount()
+		if g.rolled && !g.budget.Together {
 			s.freeDrains -= g.countInstancesWithStatus(leaving)
 		}
-		if v.hasWork(g) {
-			away += max(g.awayCount(), g.unfinishedReplacementCount())
+		if v.hasWork(g) && !g.budget.Together {
+			s.free -= max(g.awayCount(), g.unfinishedReplacementCount())
 		}
-	}
-	s.free = limit.Batch(newNodes, v.total) - away
-
-	for _, r := range v.history.instances {
-		s.terminating = s.terminating || r.running == terminate
 	}
 
 	return s
@@ -183,11 +193,14 @@ func (s *scheduler) chooseNextActions() []action {
 		}
 	}
 
-	if s.Pause || s.free <= 0 {
+	if s.Pause {
 		return s.actions
 	}
 	for _, c := range s.candidates(groups) {
-		if s.free > 0 && c.group.tryBeginReplacement(c.instance) {
+		switch {
+		case c.group.budget.Together:
+			c.group.tryBeginReplacement(c.instance)
+		case s.free > 0 && c.group.tryBeginReplacement(c.instance):
 			s.free--
 		}
 	}
@@ -214,17 +227,19 @@ func (s *scheduler) candidates(groups []*groupScheduler) (all []candidate) {
 			return 1
 		case i.Node.Cordoned: // it takes no pods anyway
 			return 2
+		case !s.Soak.Avoids[i.Node.Name]:
+			return 3
 		}
-		return 3
+		return 4
 	}
 
 	for _, g := range groups {
-		if !s.needsMoreReplacements(g.groupView) || len(g.warm) > 0 {
+		if g.free <= 0 || !s.needsMoreReplacements(g.groupView) || len(g.warm) > 0 {
 			continue
 		}
 		for _, i := range g.instances {
 			mayBegin := i.status == available || i.status == disposable
-			if i.Outdated && !i.inProgress() && mayBegin {
+			if i.Outdated && !i.inProgress() && !i.staysForNow && mayBegin {
 				all = append(all, candidate{group: g, instance: i})
 			}
 		}
@@ -236,8 +251,8 @@ func (s *scheduler) candidates(groups []*groupScheduler) (all []candidate) {
 	return all
 }
 
-// compareCandidates orders workers by group, the largest first because it takes longest. It orders control-plane nodes by their
-// addresses as text, in descending order, unless a group has to go last.
+// compareCandidates orders workers by group, that with the most old nodes first, so that each keeps one until the end. It orders control-plane
+// nodes by their addresses as text, in descending order, unless a group has to go last.
 //
 // A control-plane node that still gossips resolves api.internal to all old addresses, in the ascending order in which
 // protokube writes them (kOps v1.35.1, protokube/pkg/gossip/dns/hosts/hosts.go:178), and nobody updates that list during
@@ -248,5 +263,5 @@ func (s *scheduler) compareCandidates(a, b candidate) int {
 		return cmp.Or(lists.TrueFirst(b.group.GoesLast, a.group.GoesLast), cmp.Compare(b.instance.Addr, a.instance.Addr))
 	}
 
-	return cmp.Or(cmp.Compare(b.group.Desired, a.group.Desired), cmp.Compare(a.group.Name, b.group.Name), cmp.Compare(a.instance.ID, b.instance.ID))
+	return cmp.Or(cmp.Compare(b.group.old, a.group.old), cmp.Compare(a.group.Name, b.group.Name), cmp.Compare(a.instance.ID, b.instance.ID))
 }

@@ -1,16 +1,13 @@
 package roll
 
-import (
-	"slices"
-
-	"github.com/muster-dev/muster/internal/migrate/plan/limit"
-)
+import "slices"
 
 // groupScheduler is the part of a [scheduler] for one group.
 type groupScheduler struct {
 	*groupView
 	all *scheduler
 
+	old       int // outdated instances
 	free      int // replacements that may begin
 	freeSurge int // instances that may be detached
 	// spare is how many available nodes the group can do without.
@@ -23,10 +20,16 @@ type groupScheduler struct {
 
 // newGroupScheduler prepares to choose one group's next actions, by computing its free surge and spare capacity.
 func newGroupScheduler(all *scheduler, g *groupView) *groupScheduler {
-	s := &groupScheduler{groupView: g, all: all}
+	s := &groupScheduler{groupView: g, all: all, old: g.outdatedInstanceCount()}
+
+	// The canary goes alone.
+	atOnce := g.budget.Total()
+	if g.availableNewNodeCount() == 0 {
+		atOnce = 1
+	}
 
 	isSurging := func(i *instanceView) bool { return i.inProgress() && i.isDetached() }
-	s.free = limit.Batch(g.availableNewNodeCount(), g.budget.Total()) - max(g.awayCount(), g.unfinishedReplacementCount())
+	s.free = atOnce - max(g.awayCount(), g.unfinishedReplacementCount())
 	s.freeSurge = g.budget.Surge - g.count(isSurging)
 
 	// A group that can surge loses no capacity before a new node has shown that the launch template works.
@@ -89,10 +92,14 @@ func (s *groupScheduler) tryBeginReplacement(i *instanceView) bool {
 		return false
 	}
 
+	surges := i.mayRunPods() && s.unmatched <= 0 && s.freeSurge > 0
 	switch {
-	case i.mayRunPods() && s.unmatched <= 0 && s.freeSurge > 0:
-		s.freeSurge--
-		s.addAction(detach, i)
+	case surges && s.all.detaching >= mostCalls:
+		return false
+	case surges:
+		s.scheduleDetachment(i)
+	case s.all.isDelayedBySoak(i):
+		return false // its other pods may have nowhere to go until its termination, and would be down meanwhile
 	case s.tryTakeOutOfService(i):
 		s.unmatched--
 		s.scheduleFirstAction(i)
@@ -103,6 +110,12 @@ func (s *groupScheduler) tryBeginReplacement(i *instanceView) bool {
 	s.free--
 	s.all.taintOutdated()
 	return true
+}
+
+func (s *groupScheduler) scheduleDetachment(i *instanceView) {
+	s.freeSurge--
+	s.all.detaching++
+	s.all.actions = append(s.all.actions, action{verb: detach, group: s.Name, instance: i.Instance, onlyLaunch: s.all.onlyLaunches(s.groupView)})
 }
 
 // scheduleFirstAction begins a replacement without surge.
@@ -194,6 +207,9 @@ func (s *groupScheduler) continueReplacement(i *instanceView) (goesAlone bool) {
 	case s.all.isTainting():
 		// Its pods would move to outdated nodes that have no taint yet.
 
+	case s.budget.Together && s.all.holdsDrains && i.status == available:
+		// Its pods move when all successors have joined.
+
 	default:
 		return s.scheduleDrain(i)
 	}
@@ -222,8 +238,7 @@ func (s *groupScheduler) scheduleDrain(i *instanceView) (goesAlone bool) {
 
 	// An earlier process began without surge, or the spare node has failed since.
 	if s.spare < 0 && s.freeSurge > 0 {
-		s.freeSurge--
-		s.addAction(detach, i)
+		s.scheduleDetachment(i)
 		return false
 	}
 
@@ -269,7 +284,7 @@ func (s *groupScheduler) tryTakeOutOfService(i *instanceView) bool {
 	if i.status == leaving { // it is counted already
 		return broken || !s.all.isBlocked(i) && s.spare >= 0
 	}
-	if s.all.freeDrains <= 0 || broken && s.awaitsReplacement(i) {
+	if s.all.freeDrains <= 0 && !s.budget.Together || broken && s.awaitsReplacement(i) {
 		return false
 	}
 
@@ -281,7 +296,9 @@ func (s *groupScheduler) tryTakeOutOfService(i *instanceView) bool {
 		s.spare--
 	}
 
-	s.all.freeDrains--
+	if !s.budget.Together {
+		s.all.freeDrains--
+	}
 	return true
 }
 
@@ -301,7 +318,7 @@ func (s *groupScheduler) scheduleTermination(i *instanceView) {
 
 	// Attaching a successor changes the group's sizes, which two calls must not do at once.
 	swap := len(s.successors) > 0 && !i.isDetached() && !i.Warm
-	awaitsAnother := s.all.terminating && (swap || s.all.TerminateSerially)
+	awaitsAnother := s.all.terminating > 0 && (swap || s.all.TerminateSerially) || s.all.terminating >= mostCalls
 	if !ok || awaitsAnother {
 		return
 	}
@@ -311,7 +328,7 @@ func (s *groupScheduler) scheduleTermination(i *instanceView) {
 		a.successor, s.successors = s.successors[0].ID, s.successors[1:]
 	}
 	s.all.actions = append(s.all.actions, a)
-	s.all.terminating = true
+	s.all.terminating++
 }
 
 // taintOutdated taints the outdated nodes of all groups, each once. A pod that went to one would have to move again.

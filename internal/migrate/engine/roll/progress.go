@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
 // Progress is how far a roll has come.
@@ -46,7 +45,8 @@ func (p *replacementTimer) add(began, ended time.Time) {
 func (p *replacementTimer) progress(v *view) Progress {
 	progress := Progress{Validated: len(v.blockers()) == 0}
 
-	left, width := 0, 0
+	// The groups without a limit go side by side, and the others share one.
+	rounds, left, width := 0, 0, 0
 	for _, g := range v.groups {
 		for _, i := range g.instances {
 			if g.ControlPlane && i.status == available {
@@ -54,21 +54,26 @@ func (p *replacementTimer) progress(v *view) Progress {
 			}
 		}
 
-		if g.rolled {
-			progress.Done += max(min(g.availableNewNodeCount(), g.Desired-g.outdatedInstanceCount()), 0)
-			progress.Total += g.Desired
-			left += g.outdatedInstanceCount()
-			width += min(g.budget.Total(), g.outdatedInstanceCount())
+		if !g.rolled {
+			continue
+		}
+
+		old := g.outdatedInstanceCount()
+		progress.Done += max(min(g.availableNewNodeCount(), g.Desired-old), 0)
+		progress.Total += g.Desired
+
+		if g.budget.Together { // whose nodes in progress end at about the same time as the first
+			rounds = max(rounds, countRounds(old-g.count((*instanceView).inProgress), g.budget.Total()))
+		} else {
+			left, width = left+old, width+min(g.budget.Total(), old)
 		}
 	}
 
-	if p.n == 0 {
-		return progress
-	}
-	for done := progress.Done; left > 0; {
-		batch := limit.Batch(done, min(width, v.total))
-		progress.Left += p.sum / time.Duration(p.n)
-		done, left = done+batch, left-batch
+	if p.n > 0 {
+		rounds = max(rounds, countRounds(left, min(width, v.total)))
+		progress.Left = time.Duration(rounds) * p.sum / time.Duration(p.n)
 	}
 	return progress
 }
+
+func countRounds(nodes, atOnce int) int { return (nodes + max(atOnce, 1) - 1) / max(atOnce, 1) }

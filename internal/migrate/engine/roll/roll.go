@@ -12,8 +12,12 @@ import (
 	"github.com/muster-dev/muster/internal/timing"
 )
 
-// ErrPaused reports that a roll ended on [Controls.Pause], with no replacement in progress.
-var ErrPaused = errors.New("the rolling replacement is paused")
+var (
+	// ErrPaused reports that a roll ended on [Controls.Pause].
+	ErrPaused = errors.New("the rolling replacement is paused")
+	// ErrPausedMidway is an [ErrPaused] with replacements in progress, after which the caller has to call [Roll.CleanUp].
+	ErrPausedMidway = fmt.Errorf("%w, with replacements in progress", ErrPaused)
+)
 
 const (
 	// waitLogInterval is how often, at most, a roll reports what it waits for.
@@ -58,7 +62,7 @@ func New(c Config) *Roll {
 }
 
 // Run replaces instances until none is outdated and the cluster passes validation. It returns when all its actions have
-// ended. After an error other than [ErrPaused], [Roll.CleanUp] returns the nodes in progress to service.
+// ended. After an error other than [ErrPaused] itself, [Roll.CleanUp] returns the nodes in progress to service.
 func (r *Roll) Run(ctx context.Context) error {
 	// A failure cancels the actions that wait. The others are calls that are better completed than cut off.
 	waits, cancelWaits := context.WithCancel(ctx)
@@ -82,7 +86,7 @@ func (r *Roll) Run(ctx context.Context) error {
 			return err
 		}
 
-		r.reportWait(d.waiting, v.deadline())
+		r.reportDecision(v, d)
 		switch {
 		case d.done:
 			return r.endEarlyHandovers(ctx)
@@ -92,6 +96,10 @@ func (r *Roll) Run(ctx context.Context) error {
 			return d.stop
 		case d.launchLate != "":
 			if err := r.giveUpEarlyHandovers(ctx, d.launchLate); err != nil {
+				return err
+			}
+		case d.shrinkage != nil:
+			if err := r.shrink(ctx, d.shrinkage); err != nil {
 				return err
 			}
 		case d.waiting != "" && d.waiting != waiting && time.Since(logged) >= waitLogInterval:
@@ -243,7 +251,7 @@ func (r *Roll) startAction(ctx, waits context.Context, a action) error {
 	}
 
 	if r.history.startsReplacement(a) {
-		if err := r.Supervisor.Begin(Replacement{Group: a.group, ID: a.instance.ID}); err != nil {
+		if err := r.Supervisor.Begin(a.replacement()); err != nil {
 			return err
 		}
 	}

@@ -26,6 +26,8 @@ type Snapshot struct {
 	Causes []Failure
 	// Absences are the workloads whose pods are moving.
 	Absences []Absence
+	// Soak is about the workloads that have yet to prove themselves on new workers.
+	Soak Soak
 	// Rollouts are the critical DaemonSets that are replacing their pods.
 	Rollouts []Rollout
 }
@@ -65,6 +67,8 @@ type Group struct {
 	Desired int
 	// Budget is what its spec's rollingUpdate allows.
 	Budget limit.Budget
+	// Room is how many extra instances it may have at once, by the account's quota and the free addresses; 0 if no such limit is known.
+	Room int
 	// Instances leaves out those that are shutting down.
 	Instances []Instance
 	// LaunchFailure is the cloud's reason why it lacks instances; usually empty.

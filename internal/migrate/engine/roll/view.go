@@ -34,6 +34,8 @@ type instanceView struct {
 	Instance
 	*instanceHistory
 	status status
+	// staysForNow is true if it is left to the next roll; see [view.isLeftToNextRoll].
+	staysForNow bool
 }
 
 // isDetached reports whether the instance is detached from its group, or this process has begun to detach it.
@@ -44,7 +46,7 @@ func (i *instanceView) mayRunPods() bool { return i.Node != nil && !i.Stopped }
 
 // inProgress reports whether the instance's replacement has begun.
 func (i *instanceView) inProgress() bool {
-	return i.status == leaving || i.status != terminated && i.Outdated && i.isDetached()
+	return i.status == leaving || i.status != terminated && i.Outdated && i.isDetached() && !i.staysForNow
 }
 
 // groupView is a group with its history.
@@ -56,7 +58,7 @@ type groupView struct {
 	instances []*instanceView
 	// warm are the outdated instances of its warm pool.
 	warm []*instanceView
-	// gone are the unfinished replacements whose old instance is no longer there.
+	// gone are the unfinished replacements whose old instance is no longer there, or is left to the next roll.
 	gone []*replacement
 }
 
@@ -85,7 +87,7 @@ func (g *groupView) outdatedInstanceCount() int {
 // node fills. An outdated instance that is stopped or broken keeps its slot until its own replacement begins.
 func (g *groupView) awayCount() int {
 	filled := g.count(func(i *instanceView) bool {
-		return (i.status == available || i.status == disposable) && !i.inProgress()
+		return (i.status == available || i.status == disposable) && !i.inProgress() && !i.staysForNow
 	})
 	return max(g.Desired-filled, g.count((*instanceView).inProgress))
 }
@@ -100,7 +102,7 @@ type view struct {
 	Options
 	history *history
 	groups  []*groupView
-	// total is how many nodes may be away in all groups together.
+	// total is how many nodes may be away in all groups that have a limit.
 	total int
 	// knowsNodes is true if any instance has a Node, which shows that the API server is this cluster's.
 	knowsNodes bool
@@ -124,10 +126,17 @@ func newView(s Snapshot, h *history, o Options) *view {
 			case !i.Warm:
 				iv.status = v.statusOf(gv, iv)
 				gv.instances = append(gv.instances, iv)
-				present[i.ID] = i.Outdated
 			case i.Outdated && gv.rolled:
 				gv.warm = append(gv.warm, iv)
 			}
+		}
+	}
+
+	v.resolveLimits()
+	for _, g := range v.groups {
+		for _, i := range g.instances {
+			i.staysForNow = v.isLeftToNextRoll(g, i)
+			present[i.ID] = i.Outdated && !i.staysForNow
 		}
 	}
 
@@ -137,7 +146,6 @@ func newView(s Snapshot, h *history, o Options) *view {
 		}
 	}
 
-	v.resolveLimits()
 	return v
 }
 
@@ -217,7 +225,7 @@ func (v *view) resolveLimits() {
 	}
 
 	for _, g := range v.groups {
-		g.budget = limits.Groups[g.Name]
+		g.budget = limits.Groups[g.Name].WithRoom(g.Room).WithRoom(v.history.room[g.Name])
 		if g.ControlPlane {
 			g.budget = limit.Budget{Unavailable: 1}
 		}

@@ -12,6 +12,8 @@ type Wait struct {
 	Budget string
 	// Since is when the wait began. Until is when the run stops if it lasts; zero if it has no deadline yet.
 	Since, Until time.Time
+	// IsSoak is true if the run waits for workloads that soak. Until is then when it goes on.
+	IsSoak bool
 }
 
 // A Watcher is told what a roll waits for, and how its cleanup has left the nodes.
@@ -20,6 +22,20 @@ type Watcher interface {
 	Awaiting(Wait)
 	// ReturnedToService reports that [Roll.CleanUp] has succeeded. detached are the old instances that stay outside their groups.
 	ReturnedToService(detached []string)
+}
+
+// reportDecision tells the watcher what a decision waits for.
+func (r *Roll) reportDecision(v *view, d decision) {
+	if d.soaks != r.wait.IsSoak {
+		r.reportWait("", time.Time{})
+		r.wait.IsSoak = d.soaks
+	}
+
+	until := v.deadline()
+	if d.soaks {
+		until = v.Soak.Until
+	}
+	r.reportWait(d.waiting, until)
 }
 
 // reportWait tells the watcher what the roll waits for, apart from its own actions. An empty what ends the wait.

@@ -147,7 +147,7 @@ func (g *largeGroup) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // idealSchedule returns how long the replacements take with no overhead at all: no validation, polling or delay. Its
-// batches grow as the roll's do.
+// canary goes alone, as the roll's does.
 func idealSchedule(boots []time.Duration, most int) time.Duration {
 	var now time.Duration
 	var available, done []time.Duration // when each replacement that has begun gets there
@@ -160,7 +160,12 @@ func idealSchedule(boots []time.Duration, most int) time.Duration {
 		return n
 	}
 	for {
-		for len(done) < len(boots) && len(done)-reached(done) < limit.Batch(reached(available), most) {
+		atOnce := most
+		if reached(available) == 0 {
+			atOnce = 1
+		}
+
+		for len(done) < len(boots) && len(done)-reached(done) < atOnce {
 			boot := boots[len(done)]
 			available, done = append(available, now+boot), append(done, now+boot+benchDrain)
 		}
@@ -188,7 +193,7 @@ func (p *stopAfter) Step(s plan.Planned) {
 
 type rollFigures struct {
 	took, ideal, estimate time.Duration
-	// flat is the ideal without a canary or growing batches.
+	// flat is the ideal without a canary.
 	flat time.Duration
 	// apiRequests and cloudCalls are for each replaced node. One observation of the cloud counts as one call.
 	apiRequests, cloudCalls float64

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -202,10 +203,17 @@ type trace struct {
 	replaced map[string]int // by node
 }
 
+// printsTrace makes a test print each line of a run with its time.
+var printsTrace = os.Getenv("TRACE") != ""
+
 func (p *trace) add(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lines = append(p.lines, fmt.Sprintf(format, args...))
+
+	if printsTrace {
+		fmt.Println(time.Now().Format(time.TimeOnly), p.lines[len(p.lines)-1])
+	}
 }
 
 func (p *trace) String() string {

@@ -76,7 +76,7 @@ func wholeWorkloads(workers int) (all []workloadtest.Workload) {
 // newWholeCluster returns a running cluster. Its kubelets work whenever a machine boots or ends, and after each pause. Call it in a synctest
 // bubble.
 func newWholeCluster(t *testing.T, workers int, v wholeVariant, pause time.Duration) *wholeCluster {
-	c := appCluster{seed: 1, workers: workers, zones: 1, podsPerNode: wholePodsPerWorker * 3 / 2, workloads: wholeWorkloads(workers)}
+	c := appCluster{seed: 1, workers: workers, zones: 1, sameZone: true, podsPerNode: wholePodsPerWorker * 3 / 2, workloads: wholeWorkloads(workers)}
 	if v.threeGroups {
 		c.zones = 3
 	}

@@ -52,6 +52,7 @@ type appCluster struct {
 	seed         uint64
 	workers      int           // default 2
 	zones        int           // each has an instance group of workers, and its old workers are not in oldZone; default 1, where they are
+	sameZone     bool          // old and new workers of the only group are in one zone
 	controlPlane int           // nodes; default 3
 	noSurge      bool          // maxSurge is 0
 	maxAway      int           // default: as the spec says
@@ -227,7 +228,9 @@ func (c appCluster) describeNode(g cloud.Group, n *corev1.Node, isOld bool) {
 		return
 	}
 
-	n.Status.Allocatable = corev1.ResourceList{corev1.ResourcePods: *resource.NewQuantity(int64(cmp.Or(c.podsPerNode, 110)), resource.DecimalSI)}
+	n.Status.Allocatable = corev1.ResourceList{
+		corev1.ResourcePods: *resource.NewQuantity(int64(cmp.Or(c.podsPerNode, 110)), resource.DecimalSI), corev1.ResourceCPU: resource.MustParse("16"),
+	}
 	maps.Copy(n.Labels, onWorkers)
 	if isOld {
 		maps.Copy(n.Labels, oldLabel)
@@ -236,7 +239,7 @@ func (c appCluster) describeNode(g cloud.Group, n *corev1.Node, isOld bool) {
 	switch {
 	case c.zones > 1:
 		n.Labels[corev1.LabelTopologyZone] = "us-east-1" + strings.TrimPrefix(g.Name, "nodes-")
-	case isOld:
+	case isOld && !c.sameZone:
 		n.Labels[corev1.LabelTopologyZone] = oldZone
 	}
 }

@@ -48,7 +48,7 @@ func (r *Replacer) replaceInstances(ctx context.Context, w step.Snapshot, s plan
 		if err := r.checkTemplateVersionsKnown(s, g); err != nil {
 			return nil, err
 		}
-		expected = append(expected, r.expectedReplacements(w, g, nodes, s)...)
+		expected = append(expected, r.expectedReplacements(w, g, policies[g.Name], nodes, s)...)
 	}
 	if len(expected) == 0 {
 		return actions, nil
@@ -57,17 +57,23 @@ func (r *Replacer) replaceInstances(ctx context.Context, w step.Snapshot, s plan
 }
 
 // expectedReplacements returns what a step would replace in a group, for a dry run. The roll chooses the order.
-func (r *Replacer) expectedReplacements(w step.Snapshot, g cloud.Group, nodes step.NodeIndex, s plan.Planned) (all []reconcile.Action) {
+func (r *Replacer) expectedReplacements(w step.Snapshot, g cloud.Group, p limit.Policy, nodes step.NodeIndex, s plan.Planned) (all []reconcile.Action) {
 	left, canary := r.env.InstancesToReplace(s, g), s.ID.IsCanary()
+	hasNoLimit := r.env.Problem.Limit().IsZero() && r.env.Problem.LaunchesTogether(g.Name) && p.Budget(g.Desired, r.env.OnAWS()).Together
+	onlyLaunch := canary && hasNoLimit
+
 	if canary {
 		proven := slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool {
 			n := nodes.ForInstance(i)
 			return !r.env.IsOutdated(g, i) && n != nil && health.NodeProblem(n) == ""
 		})
-		if at := slices.IndexFunc(left, func(i cloud.Instance) bool { return i.Detached }); at >= 0 {
-			left = left[at : at+1]
-		} else if proven {
+
+		// The next step takes up a detached instance too.
+		switch at := slices.IndexFunc(left, func(i cloud.Instance) bool { return i.Detached }); {
+		case proven:
 			left = nil
+		case at >= 0:
+			left = left[at:]
 		}
 		left = left[:min(len(left), 1)]
 	}
@@ -75,7 +81,7 @@ func (r *Replacer) expectedReplacements(w step.Snapshot, g cloud.Group, nodes st
 		all = append(all, reconcile.Action{ID: "warm-pool/" + i.ID, Group: g.Name, What: fmt.Sprintf("terminate %s in the warm pool of %s", i.ID, g.Name)})
 	}
 	for _, i := range left {
-		a := reconcile.ReplacementAction(roll.Replacement{Group: g.Name, ID: i.ID}, canary)
+		a := reconcile.ReplacementAction(roll.Replacement{Group: g.Name, ID: i.ID, OnlyLaunch: onlyLaunch}, canary)
 		if s.Reverts {
 			a.What += r.rollbackReason(g, i)
 		}
@@ -150,5 +156,5 @@ func (r *Replacer) RebuildRoll(w step.Snapshot, s plan.Planned) []reconcile.Acti
 // IsRollAction reports whether an action is a roll or a part of one. A journal may have an action for each part.
 func IsRollAction(s plan.Planned, b reconcile.UnverifiedAction) bool {
 	kind, _, _ := strings.Cut(b.ID, "/")
-	return s.ID.Replaces() != "" && slices.Contains([]string{runstate.RollID, "replace", "join", "delete", "warm-pool"}, kind)
+	return s.ID.Replaces() != "" && slices.Contains([]string{runstate.RollID, "replace", "successor", "join", "delete", "warm-pool"}, kind)
 }

@@ -33,6 +33,8 @@ type rollCluster struct {
 	// sup and journal are those of the step.
 	sup     reconcile.Supervisor
 	journal roll.Journal
+	// controls returns those that the roll has read before the present observation. It is nil outside a step.
+	controls func() roll.Controls
 	// notChecked is the set of skipped checks that were already logged.
 	notChecked sync.Map
 	// watch follows the evicted pods. It is nil outside a step.
@@ -97,6 +99,8 @@ func (c *rollCluster) observe(ctx context.Context) (roll.Snapshot, error) {
 	if s.Absences, err = c.watchPods(ctx, s, pods); err != nil {
 		return roll.Snapshot{}, err
 	}
+	s.Soak = c.watch.Soak()
+
 	return s, nil
 }
 

@@ -63,8 +63,12 @@ func (r *Replacer) newRoller(s plan.Planned, sup reconcile.Supervisor, j roll.Jo
 		observer.guardWorkers(&c)
 	}
 	c.JoinTimeout += kops.On(r.env.Problem.Cloud).HealthCheckDelay
-	observer.watch = r.newWatch(sup, c.Options)
-	return &roller{Roll: roll.New(c), replacer: r, env: r.env, sup: sup, run: run, cluster: observer}
+
+	rolling := roll.New(c)
+	observer.controls = func() roll.Controls { return rolling.Controls }
+	observer.watch = observer.newWatch(c.Options)
+
+	return &roller{Roll: rolling, replacer: r, env: r.env, sup: sup, run: run, cluster: observer}
 }
 
 // Run replaces the outdated nodes, unless a key has changed.

@@ -206,6 +206,10 @@ func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Poli
 	group := roll.Group{Name: g.Name, ControlPlane: g.Role == cluster.RoleControlPlane, Desired: inv.DesiredSize(g)}
 	group.Budget = p.Budget(group.Desired, c.env.OnAWS())
 
+	// The operator must have agreed to that too.
+	hasNoLimit := c.controls != nil && c.controls().MaxAway.IsZero() && c.env.Problem.LaunchesTogether(g.Name)
+	group.Budget.Together = group.Budget.Together && hasNoLimit
+
 	// A new leader takes a backup at once, which spares the wait for one. Where nodes gossip, their addresses decide the order.
 	group.GoesLast = c.env.Problem.Upgrade && g.Name == inv.Features.Spec.GroupOfEtcdManagerLeader()
 

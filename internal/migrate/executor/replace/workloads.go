@@ -12,26 +12,31 @@ import (
 )
 
 // newWatch returns what moves the pods of a roll.
-func (r *Replacer) newWatch(sup reconcile.Supervisor, o roll.Options) *workload.Watch {
-	record := r.env.Evictions()
+func (c *rollCluster) newWatch(o roll.Options) *workload.Watch {
+	record, sup := c.env.Evictions(), c.sup
 
-	return workload.NewWatch(workload.Config{
+	config := workload.Config{
 		Rules: workload.Rules{
-			Ignores: r.Ignores, AcceptsLoss: r.AcceptsLoss, ControlPlane: o.ControlPlane, Rollback: o.Rollback,
-			MinReady: o.MinReady, Timeout: r.DrainWithin, JoinTimeout: o.JoinTimeout,
+			Ignores: c.Ignores, AcceptsLoss: c.AcceptsLoss, ControlPlane: o.ControlPlane, Canary: o.Canary, Rollback: o.Rollback,
+			MinReady: o.MinReady, Timeout: c.DrainWithin, JoinTimeout: o.JoinTimeout,
 		},
-		Client: r.env.Kube, Began: r.env.Began, GiveUp: sup.GiveUp, Log: sup.Note,
+		Client: c.env.Kube, Controls: c.controls, Began: c.env.Began, GiveUp: sup.GiveUp, Log: sup.Note,
 		RecordStops: func(ctx context.Context, reasons map[string]string) error {
 			return reconcile.RecordStoppingPods(sup.Recording(ctx), reasons)
 		},
-		Load: func(ctx context.Context, value any) error { return r.env.ReadJSON(ctx, record, value) },
+		Load: func(ctx context.Context, value any) error { return c.env.ReadJSON(ctx, record, value) },
 		Save: func(ctx context.Context, value any) error {
 			if err := sup.CheckLock(ctx); err != nil {
 				return err
 			}
-			return r.env.WriteJSON(ctx, record, value)
+			return c.env.WriteJSON(ctx, record, value)
 		},
-	})
+	}
+	if c.workers != nil {
+		config.AllowsEviction = c.workers.guard.TryEviction
+	}
+
+	return workload.NewWatch(config)
 }
 
 // watchPods returns the workloads whose pods are moving. It journals whether one lacks pods and is stuck, so that a stop is urgent even if

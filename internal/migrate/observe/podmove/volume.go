@@ -80,6 +80,9 @@ func (x *Volumes) On(node string, pods []Pod) (found []Volume) {
 	return found
 }
 
+// HasClaims reports whether the pod's successor gets the same volumes, which may keep it in their zone.
+func (p Pod) HasClaims() bool { return len(p.claims) > 0 }
+
 // EphemeralClaimsOf returns the claims that are deleted with a pod. They are named as the Kubernetes documentation says in "Ephemeral Volumes".
 func EphemeralClaimsOf(p *corev1.Pod) (names []string) {
 	for _, v := range p.Spec.Volumes {

@@ -41,44 +41,18 @@ func Estimate(l Limits, groups []Progress, perWorker time.Duration) (canaries, r
 }
 
 // countRounds counts the batches that replace the old nodes. A run has a sliding window instead, which comes to the same if all
-// replacements take equally long. Groups take turns for each place in a batch.
+// replacements take equally long.
 func (l Limits) countRounds(groups []Progress) (rounds int) {
-	type group struct {
-		Progress
-		limit int
-		round int // the last in which it had a turn
-		free  int // places that it may still take in that round
-	}
-	var queue []*group
-	available := 0
+	batches := func(nodes, atOnce int) int { return (nodes + max(atOnce, 1) - 1) / max(atOnce, 1) }
+
+	limited := 0
 	for _, g := range groups {
-		available += g.New
-		if g.Old > 0 {
-			queue = append(queue, &group{Progress: g, limit: max(l.Groups[g.Name].Total(), 1)})
+		b := l.Groups[g.Name]
+		rounds = max(rounds, batches(g.Old, b.Total()))
+		if !b.Together {
+			limited += g.Old
 		}
 	}
-	for len(queue) > 0 {
-		rounds++
-		var full []*group
-		for free := Batch(available, max(l.Total, 1)); free > 0 && len(queue) > 0; free-- {
-			g := queue[0]
-			queue = queue[1:]
-			if g.round != rounds {
-				g.round, g.free = rounds, Batch(g.New, g.limit)
-			}
-			g.free--
-			g.Old--
-			g.New++
-			available++
-			switch {
-			case g.Old == 0:
-			case g.free == 0:
-				full = append(full, g)
-			default:
-				queue = append(queue, g)
-			}
-		}
-		queue = append(queue, full...)
-	}
-	return rounds
+
+	return max(rounds, batches(limited, l.Total))
 }

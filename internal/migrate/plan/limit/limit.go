@@ -73,6 +73,9 @@ type Budget struct {
 	Surge int `json:"surge,omitempty"`
 	// Unavailable is how far the group may fall below its desired size.
 	Unavailable int `json:"unavailable,omitempty"`
+	// Together is true if the spec sets no limit, and the group can surge. The other fields then have kOps's default, while Muster launches
+	// all successors together.
+	Together bool `json:"together,omitempty"`
 }
 
 // Total returns how many nodes of the group may be in replacement at once: surge plus unavailable.
@@ -87,6 +90,14 @@ func (b Budget) withTotal(n int) Budget {
 	return Budget{Surge: n - unavailable, Unavailable: unavailable}
 }
 
+// WithRoom returns the budget for a group that may have only some extra instances at once. With 0, no such limit is known.
+func (b Budget) WithRoom(instances int) Budget {
+	if instances > 0 {
+		b.Surge = min(b.Surge, instances)
+	}
+	return b
+}
+
 // Group is an instance group of workers.
 type Group struct {
 	Name string
@@ -96,24 +107,45 @@ type Group struct {
 
 // Limits are the limits of a rolling replacement.
 type Limits struct {
-	// Total is how many workers may be away in all groups together; at least 1.
+	// Total is how many workers may be away in all groups that have a limit; at least 1.
 	Total int
 	// Groups are the budgets by group.
 	Groups map[string]Budget
 }
 
+// MostAway returns how many workers may be away at once in all groups, with or without a limit; at least 1.
+func (l Limits) MostAway() int {
+	together, limited := 0, 0
+	for _, b := range l.Groups {
+		if b.Together {
+			together += b.Surge
+		} else {
+			limited = l.Total
+		}
+	}
+
+	return max(together+limited, l.Total)
+}
+
 // Resolve returns how many workers may be replaced at once, in total and per group, for a value of --max-away, whose
 // percentage is one of all workers. Without a value each group keeps the budget of its spec, and the total is the
-// largest of these: kOps replaces one group at a time, so it never replaces more at once.
+// largest of these: kOps replaces one group at a time, so it never replaces more at once. A group whose spec sets no limit is outside
+// that total; see [Budget.Together].
 func Resolve(maxAway Amount, groups []Group) Limits {
 	l := Limits{Total: 1, Groups: make(map[string]Budget, len(groups))}
 	if maxAway.IsZero() {
 		for _, g := range groups {
+			if g.Spec.Together {
+				l.Groups[g.Name] = Budget{Surge: max(g.Size, 1), Together: true}
+				continue
+			}
+
 			l.Groups[g.Name] = g.Spec
 			l.Total = max(l.Total, min(g.Spec.Total(), g.Size))
 		}
 		return l
 	}
+
 	workers := 0
 	for _, g := range groups {
 		workers += g.Size
@@ -124,7 +156,3 @@ func Resolve(maxAway Amount, groups []Group) Limits {
 	}
 	return l
 }
-
-// Batch returns how many nodes of a group may be replaced at once, given how many of its new nodes are available: 1 for
-// the canary, then 2, 4, 8 and so on, up to the group's limit.
-func Batch(newNodes, limit int) int { return min(newNodes+1, limit) }

@@ -13,11 +13,13 @@ type Policy struct {
 	Manual bool
 
 	maxSurge, maxUnavailable *Amount
+	// isKarpenters is true if Karpenter manages the group, and would remove successors that wait for their pods.
+	isKarpenters bool
 }
 
 // PolicyOf parses an instance group's rollingUpdate settings: maxSurge, maxUnavailable and drainAndTerminate.
 func PolicyOf(g cluster.Group) (p Policy, err error) {
-	p.Manual = g.RollingUpdate.Manual
+	p.Manual, p.isKarpenters = g.RollingUpdate.Manual, g.Karpenter
 	if p.maxSurge, err = parseOptionalAmount(g.RollingUpdate.MaxSurge); err != nil {
 		return Policy{}, fmt.Errorf("rollingUpdate.maxSurge of %s: %w", g.Name, err)
 	}
@@ -60,5 +62,9 @@ func (p Policy) Budget(size int, canSurge bool) Budget {
 	if b.Surge == 0 {
 		b.Unavailable = max(b.Unavailable, 1) // with both 0 nothing could be replaced
 	}
+
+	setsLimit := p.maxSurge != nil || p.maxUnavailable != nil || p.Manual
+	b.Together = canSurge && !setsLimit && !p.isKarpenters
+
 	return b
 }

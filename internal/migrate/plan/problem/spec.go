@@ -124,6 +124,7 @@ func FromSpec(c *cluster.Cluster, r kops.Release, a plan.Options) plan.Problem {
 	p.observeHosts(c, nil, a)
 	p.addStepBlockers(c, nil)
 	p.SetLimit(c, a.MaxAway)
+	p.SetSoak(a.Soak)
 	p.setPatch(r, a)
 	return *p.Problem
 }

@@ -22,6 +22,8 @@ type Control struct {
 	Approvals []StoredApproval `json:"released,omitempty"`
 	// MaxAway replaces the plan's limit on workers that are replaced at once; nil if nobody has changed it.
 	MaxAway *MaxAwayRequest `json:"maxAway,omitempty"`
+	// Soak replaces the plan's soak time; nil if nobody has changed it.
+	Soak *SoakRequest `json:"soak,omitempty"`
 	// Fleet is set by a fleet that limits the nodes away in all its clusters together.
 	Fleet *FleetShare `json:"fleet,omitempty"`
 }
@@ -56,6 +58,20 @@ func (c Control) Limit(planned limit.Amount) limit.Amount {
 		return limit.Amount{N: 1}
 	}
 	return amount
+}
+
+// SoakRequest changes how long workloads soak. With 0 seconds it ends the soak.
+type SoakRequest struct {
+	Seconds int `json:"seconds"`
+	Request
+}
+
+// SoakTime returns the value of --soak that is in effect, given the plan's.
+func (c Control) SoakTime(planned time.Duration) time.Duration {
+	if c.Soak == nil {
+		return planned
+	}
+	return time.Duration(c.Soak.Seconds) * time.Second
 }
 
 // Request says who asked for something, when and why.

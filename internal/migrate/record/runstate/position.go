@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -158,10 +159,14 @@ type OpenAction struct {
 	journal.IntentDetail
 }
 
-// OpenReplacements returns the open actions that replace a node. A journal may have a canary's launch as one that replaces nothing.
+// CanaryPrefix begins the ID of an action that launches the canary of a group, and leaves the old node to the next step.
+const CanaryPrefix = "successor/"
+
+// OpenReplacements returns the open actions that replace a node, or have detached one for that.
 func (p *Position) OpenReplacements() (all []OpenAction) {
 	for _, e := range p.Open {
-		if i := (journal.IntentDetail{}); e.Decode(&i) == nil && i.Node != "" && i.Replaces > 0 {
+		var i journal.IntentDetail
+		if e.Decode(&i) == nil && i.Node != "" && (i.Replaces > 0 || strings.HasPrefix(e.Action, CanaryPrefix)) {
 			all = append(all, OpenAction{e.Action, i})
 		}
 	}

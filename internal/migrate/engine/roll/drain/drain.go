@@ -55,7 +55,8 @@ type Config struct {
 	// polls of whether a pod or the node still exists. Default 5 seconds, as in
 	// kubectl.
 	RetryInterval time.Duration
-	// OnWait is called right before the drain logs what it waits for, with that line and the pod that it names. Default none.
+	// OnWait is called right before the drain logs what it waits for, with that line and the pod that it names. The line is empty
+	// while the drain rests. Default none.
 	OnWait func(line string, first BlockedPod)
 	// Pacer decides when each pod is evicted. Default: all at once.
 	Pacer Pacer
@@ -79,6 +80,8 @@ type Pacer interface {
 	Announce(pods []corev1.Pod)
 	// AwaitTurn returns when a pod may be evicted. It is called concurrently, before each attempt.
 	AwaitTurn(ctx context.Context, pod *corev1.Pod) error
+	// IsResting reports whether no turn is going to come for a while, and the pacer watches the node and reports the wait meanwhile.
+	IsResting() bool
 }
 
 // DefaultRetryInterval is the default of [Config.RetryInterval].
@@ -332,8 +335,16 @@ func isRetryable(err error) bool {
 // watchNode cancels the drain once the node is gone, and reports every
 // [progressInterval] what the drain waits for.
 func (d *drainer) watchNode(ctx context.Context, cancel context.CancelCauseFunc) {
-	reported := time.Now()
+	reported, isReported := time.Now(), false
 	for range timing.Ticks(ctx, d.RetryInterval) {
+		if d.Pacer != nil && d.Pacer.IsResting() {
+			if isReported && d.OnWait != nil {
+				d.OnWait("", BlockedPod{})
+			}
+			reported, isReported = time.Now(), false
+			continue
+		}
+
 		node, err := d.Client.CoreV1().Nodes().Get(ctx, d.node, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			cancel(errNodeGone)
@@ -345,7 +356,7 @@ func (d *drainer) watchNode(ctx context.Context, cancel context.CancelCauseFunc)
 		if time.Since(reported) < progressInterval {
 			continue
 		}
-		reported = time.Now()
+		reported, isReported = time.Now(), true
 		if remaining, err := d.listRemainingPods(ctx); err == nil && len(remaining) > 0 {
 			line := fmt.Sprintf("node %s still has %s to evict, such as %s", d.node, humanize.Count(len(remaining), "pod"), remaining[0])
 			if d.OnWait != nil {

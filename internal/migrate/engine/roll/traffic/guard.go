@@ -179,9 +179,36 @@ func (g *Guard) AwaitLeaveServices(ctx context.Context, node string, drained <-c
 
 // AwaitEviction returns when no load balancer depends on a pod, or waiting would not change that.
 func (g *Guard) AwaitEviction(ctx context.Context, p *corev1.Pod) error {
-	pod, since := Summarize(p), time.Now()
+	return g.await(ctx, g.eviction(Summarize(p)))
+}
 
-	return g.await(ctx, &request{
+// TryEviction reports whether a pod of the latest observation may be evicted now. It may not while that is unknown.
+func (g *Guard) TryEviction(ctx context.Context, uid types.UID) bool {
+	pod, isWatched := g.findPod(uid)
+	if !isWatched {
+		return true
+	}
+
+	granted, _ := g.try(ctx, g.eviction(pod))
+	return granted
+}
+
+func (g *Guard) findPod(uid types.UID) (Pod, bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	for _, pods := range g.view.podsByNamespace {
+		if at := slices.IndexFunc(pods, func(p *Pod) bool { return p.uid == uid }); at >= 0 {
+			return *pods[at], true
+		}
+	}
+	return Pod{}, false
+}
+
+func (g *Guard) eviction(pod Pod) *request {
+	since := time.Now()
+
+	return &request{
 		subject: "pod " + pod.namespace + "/" + pod.name, advice: "delete that pod", uid: pod.uid,
 		worker:  func(w *Worker) bool { return w.Node == pod.node },
 		inGroup: true, inService: func(s *service) bool { return s.selects(&pod) },
@@ -193,7 +220,7 @@ func (g *Guard) AwaitEviction(ctx context.Context, p *corev1.Pod) error {
 			return keeps
 		},
 		grant: func(v *view, _ *Worker) { v.evicted[pod.uid] = true },
-	})
+	}
 }
 
 func leaveGroup(id string, drained <-chan struct{}) *request {

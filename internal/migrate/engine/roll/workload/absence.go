@@ -86,7 +86,7 @@ func (d *decider) absenceOf(workload health.Ref, reports []judgedWait) roll.Abse
 			a.Until = r.until
 		}
 
-		isAwaitingWork := r.move != nil && (r.move.State == finishing || r.move.State == nodeless)
+		isAwaitingWork := r.soaks || r.move != nil && (r.move.State == finishing || r.move.State == nodeless)
 		a.ChangesSoon = a.ChangesSoon || !r.stuck && !isAwaitingWork
 
 		if r.move != nil && r.move.State.isMissing() {

@@ -19,7 +19,7 @@ type canary struct {
 }
 
 const (
-	// probation is how long a successor is watched.
+	// probation is how long a successor is watched at least. It is watched for as long as its workload soaks, too.
 	probation = 15 * time.Minute
 	// A pod is steady if it is ready, and none of its containers has ended within steadySince.
 	steadySince = time.Hour
@@ -61,7 +61,7 @@ func (d *decider) reviewCanary(e *entry) {
 	}
 
 	p := d.seen.inPlace(e.Canary.Pod)
-	hasPassed := d.now.After(e.Canary.Until)
+	hasPassed := d.now.After(e.Canary.Until) && !d.isSoaking(e)
 	switch {
 	case p == nil || hasPassed:
 		e.Canary, e.HadCanary = nil, hasPassed
@@ -85,7 +85,7 @@ func (d *decider) reviewArrivals(e *entry) {
 		case !hasArrived || !p.live:
 		case !p.up && p.crashes > restarts: // the predecessor is forgotten, and its name leads to the successor
 			d.reopenMove(e, &move{Pod: podID{Namespace: p.Namespace, Name: p.Name}, RestartsAtArrival: restarts}, p)
-		case d.now.Sub(p.readySince) < probation || !p.ready:
+		case d.now.Sub(p.readySince) < probation || !p.ready || d.isSoaking(e):
 			e.Arrivals[p.UID] = restarts
 		}
 	}

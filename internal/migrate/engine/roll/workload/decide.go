@@ -18,8 +18,9 @@ type Rules struct {
 	Ignores func(workload health.Ref, pod string) bool
 	// AcceptsLoss reports whether the operator has accepted a finding about something that a termination destroys. Default: none is accepted.
 	AcceptsLoss func(findingID, subject string) bool
-	// ControlPlane is true if the roll replaces the control plane, and Rollback if it belongs to a rollback.
-	ControlPlane, Rollback bool
+	// ControlPlane is true if the roll replaces the control plane, Canary if only one worker of each group, and Rollback if it belongs to a
+	// rollback.
+	ControlPlane, Canary, Rollback bool
 	// MinReady is how long a successor must be ready. With 0, one that crashes soon after its start may pass.
 	MinReady time.Duration
 	// Timeout is how long a successor may take, beyond what its probes allow for, unless the cluster gives a lasting reason. A Job gets as
@@ -42,6 +43,9 @@ type decision struct {
 	// heldUp has the nodes whose drain waits for something that has a deadline of its own.
 	heldUp   map[string]bool
 	absences []roll.Absence
+	// soak is what the roll is told of it, and resting has the nodes whose drain waits for nothing else.
+	soak    roll.Soak
+	resting map[string]bool
 
 	releases     []release
 	reclamations []reclamation
@@ -97,6 +101,8 @@ type decider struct {
 	returning, down map[health.Ref]bool
 	// waits has what each workload waits for.
 	waits map[health.Ref][]judgedWait
+	// mustEnd has the nodes whose evicted pods wait for their termination, which no soak may delay.
+	mustEnd map[string]bool
 	// counts caches [decider.count], and runningTrials counts the trials that may be pulling images.
 	counts        map[*entry]*podCount
 	runningTrials int
@@ -116,11 +122,14 @@ func decide(rules Rules, l *ledger, o *observation) decision {
 		d.noteKinds(workload)
 	}
 	for _, e := range d.ledger.Entries {
+		d.followSoak(e)
 		d.follow(e)
 		d.noteMembers(e)
 	}
 
 	if !o.stopping {
+		d.surveySoaks()
+		d.choosePilots()
 		d.findUnaskedLosses()
 	}
 	d.findPodsDown()
@@ -134,11 +143,13 @@ func decide(rules Rules, l *ledger, o *observation) decision {
 
 	if !o.stopping {
 		d.takeTurns()
+		d.evictPilots()
 		d.repairSpreads()
 		d.tryCronJobs()
 	}
 
 	d.listAbsences()
+	d.findRestingDrains()
 	d.evictPodsWithoutMoves()
 	d.listLeftovers()
 	d.ledger.Entries = slices.DeleteFunc(d.ledger.Entries, func(e *entry) bool { return e.Ready == 0 && len(e.Moves) == 0 })
@@ -154,6 +165,7 @@ func newDecider(rules Rules, l *ledger, o *observation) *decider {
 		entries: map[health.Ref]*entry{}, asked: map[podID]bool{}, draining: map[string]bool{}, waitsAsAWhole: map[string]bool{},
 		hasNoOtherNode: map[podID]bool{}, unaskedLoss: map[string]bool{}, namespaces: map[string]*namespaceTurn{},
 		returning: map[health.Ref]bool{}, down: map[health.Ref]bool{}, waits: map[health.Ref][]judgedWait{}, counts: map[*entry]*podCount{},
+		mustEnd: map[string]bool{},
 	}
 
 	for _, e := range d.ledger.Entries {

@@ -9,6 +9,9 @@
 //     (trial.go). It is then evicted in its turn (turn.go, namespace.go), and its node stays until the successor is up (follow.go).
 //   - A pod whose work would be lost is awaited (job.go), and one that gets no successor goes last (unmoved.go).
 //
+// One pod of each workload moves first, even before its node is drained (pilot.go). Until it has soaked on a new worker, half of the workload
+// stays, and so do old workers (soak.go).
+//
 // A successor that keeps crashing is put back on an old node (crash.go). A [Census] compares all workloads with what they were before the
 // run, whoever has drained the nodes.
 //
@@ -17,6 +20,7 @@
 //   - A workload is whatever owns pods, under the name by which people know it: a Deployment rather than its ReplicaSet.
 //   - A move takes one working pod off its node. The successor is the pod that takes its place.
 //   - A pod is up when it has been ready for long enough to be counted on.
+//   - A pilot is a pod that moves before the drain of its node, so that its workload begins to soak.
 //   - A turn is the right to take pods down. Each workload has one, and so has each namespace.
 //   - A trouble is the cluster's own reason why a pod is not up, such as an image that cannot be pulled.
 //   - A wait is why a move does not go on. It is lasting once the run has to stop for it. The roll gets the waits of a workload as one

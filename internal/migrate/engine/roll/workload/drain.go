@@ -14,6 +14,8 @@ type Drain struct {
 	drainRequest
 	// heldUp is the last time at which it waited for something that has a deadline of its own.
 	heldUp time.Time
+	// isResting is true while it waits only for the soak.
+	isResting bool
 }
 
 // BeginDrain begins the drain of a node. The caller calls [Drain.End].
@@ -40,6 +42,14 @@ func (d *Drain) HeldUp() time.Time {
 	defer d.watch.mu.Unlock()
 
 	return d.heldUp
+}
+
+// IsResting reports whether the drain waits only for the soak.
+func (d *Drain) IsResting() bool {
+	d.watch.mu.Lock()
+	defer d.watch.mu.Unlock()
+
+	return d.isResting
 }
 
 // Announce says which pods the node had after it was cordoned.
@@ -99,7 +109,8 @@ func (w *Watch) signal(decided decision) {
 	defer w.mu.Unlock()
 
 	for _, d := range w.drains {
-		if decided.heldUp[d.node] {
+		d.isResting = decided.resting[d.node]
+		if decided.heldUp[d.node] || d.isResting {
 			d.heldUp = time.Now()
 		}
 	}

@@ -90,6 +90,11 @@ func (d *decider) followOldPod(e *entry, m *move) bool {
 
 	m.IsRepair = m.IsRepair && !d.draining[m.Node]
 	mustMove := n.old && (n.detached || n.draining || d.draining[m.Node])
+	if m.IsPilot && !d.draining[m.Node] {
+		mustMove = d.followPilot(e, m)
+	} else {
+		m.IsPilot = false
+	}
 	if m.IsRepair {
 		mustMove = m.State.needsSuccessor()
 	}
@@ -100,7 +105,8 @@ func (d *decider) followOldPod(e *entry, m *move) bool {
 	}
 
 	// What an earlier process has allowed is decided again.
-	if m.State == allowed && !d.draining[m.Node] && !p.isReleased() {
+	isUnderWay := d.draining[m.Node] || m.IsPilot && !d.seen.isFirst
+	if m.State == allowed && !isUnderWay && !p.isReleased() {
 		m.Tried = false
 		m.apply(mustBeDecidedAgain, d.now)
 	}

@@ -31,6 +31,8 @@ type wait struct {
 	paused, causedElsewhere bool
 	// lacking counts the workload's pods that the wait is about, and that Muster has not evicted.
 	lacking int
+	// soaks means that the pod stays until its workload has soaked.
+	soaks bool
 	// isFinal means that waiting is of no use.
 	isFinal bool
 	// answer is the value of --ignore-pod that ends it; by default that of the workload.
@@ -308,7 +310,7 @@ func (d *decider) whyNodeless(e *entry, m *move, p progress) wait {
 	s := cmp.Or(d.seen.pods[m.Successor], p.firstNodeless)
 	h := wait{reason: "pod " + s.Name + " " + s.trouble.text, trouble: s.trouble, pod: s, paused: true}
 	if d.isCrowdedOut(m, p) && !d.seen.stopping {
-		h.trouble, h.paused = trouble{}, d.draining[m.Node]
+		h.trouble, h.paused, h.causedElsewhere = trouble{}, d.draining[m.Node], d.out.soak.Workloads > 0
 		return h
 	}
 

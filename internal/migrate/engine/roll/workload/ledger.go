@@ -52,6 +52,12 @@ type entry struct {
 	// BackOnOldNodes are successors that have become ready on a drained node.
 	BackOnOldNodes []types.UID `json:"rebounds,omitempty"`
 
+	// Soak is zero until a pod is up on a new node. IsUnsteady is true if a pod that has moved had crashed on its old node too.
+	Soak       soak `json:"soak,omitzero"`
+	IsUnsteady bool `json:"unsteady,omitempty"`
+	// NoPilot is true if a pilot could not move, so that its first pod moves with a drain.
+	NoPilot bool `json:"noPilot,omitempty"`
+
 	// Canary is the first successor that was up on a new node, and HadCanary stays true after its probation.
 	Canary    *canary `json:"canary,omitempty"`
 	HadCanary bool    `json:"hadCanary,omitempty"`
@@ -86,6 +92,8 @@ type move struct {
 	NeedsTurn bool `json:"needsTurn,omitempty"`
 	// IsRepair is true if the pod's node stays, and the pod moves only to restore the spread of its workload.
 	IsRepair bool `json:"repair,omitempty"`
+	// IsPilot is true if the pod moves before the drain of its node, as the first of its workload.
+	IsPilot bool `json:"pilot,omitempty"`
 
 	// RunsOnce is true for a pod that may have no successor because its work is done.
 	RunsOnce bool `json:"runsOnce,omitempty"`

@@ -19,6 +19,8 @@ const backOffReset = 10 * time.Minute
 type observation struct {
 	// now is when the pods were listed.
 	now time.Time
+	// before is that time of the previous observation, or now if there was none.
+	before time.Time
 	// isFirst is true for the first observation of a process.
 	isFirst bool
 	nodes   map[string]node
@@ -47,6 +49,9 @@ type observation struct {
 	// drains are in the order in which they began. next has the nodes whose replacement works, and whose drain is about to begin.
 	drains []drainRequest
 	next   []string
+	// soak is how long workloads soak; 0 if they do not. mayPilot is true while pods may move before their drains.
+	soak     time.Duration
+	mayPilot bool
 	// stopping is true once the roll has ended early.
 	stopping bool
 	facts    map[read]fact
@@ -72,6 +77,8 @@ type node struct {
 	healthy  bool
 	// cordoned is true whoever has cordoned it, and draining if the roll has.
 	cordoned, draining bool
+	// tainted is true if the scheduler avoids it, as a node that is to be replaced.
+	tainted bool
 	// detached is true if its replacement is launched before its termination.
 	detached bool
 	// hasSpare is true if a working node waits outside its group to take an old node's place, as an original worker does in a rollback.
@@ -97,7 +104,7 @@ type observedPod struct {
 // newObservation indexes a snapshot. previous is nil for the first.
 func newObservation(c Rules, s roll.Snapshot, pods []Pod, previous *observation) *observation {
 	o := &observation{
-		now: s.Time, isFirst: previous == nil, byNamespace: map[string][]*observedPod{},
+		now: s.Time, before: s.Time, isFirst: previous == nil, byNamespace: map[string][]*observedPod{},
 		nodes: map[string]node{}, pods: make(map[podID]*observedPod, len(pods)),
 		byWorkload: map[health.Ref][]*observedPod{}, byNode: map[string][]*observedPod{},
 		trials: map[string]*observedPod{}, proven: map[health.Ref]bool{},
@@ -109,7 +116,7 @@ func newObservation(c Rules, s roll.Snapshot, pods []Pod, previous *observation)
 	o.findLosses(c, s, previous)
 
 	if previous != nil {
-		o.lastBooting = previous.lastBooting
+		o.before, o.lastBooting = previous.now, previous.lastBooting
 		if previous.booting {
 			o.lastBooting = previous.now
 		}
@@ -173,7 +180,7 @@ func (o *observation) addNodes(c Rules, g roll.Group) {
 		}
 		if i.Node != nil {
 			o.nodes[i.Node.Name] = node{
-				pool: pool, old: i.Outdated, new: !i.Outdated && !staysForNow, healthy: healthy,
+				pool: pool, old: i.Outdated, new: !i.Outdated && !staysForNow, healthy: healthy, tainted: i.Node.Tainted,
 				cordoned: i.Node.Cordoned, draining: i.Node.Draining, detached: i.Detached, hasSpare: hasSpare, interrupted: i.Node.Interrupted,
 			}
 		}
@@ -182,7 +189,12 @@ func (o *observation) addNodes(c Rules, g roll.Group) {
 
 // addNextNodes finds the detached nodes that a group can do without already. The roll drains them in the same order, once their
 // replacements have been healthy for a while, and their load balancers have let them go. Their pods' successors can start meanwhile.
+// A group without a limit has none, since all its drains begin together.
 func (o *observation) addNextNodes(g roll.Group) {
+	if g.Budget.Together {
+		return
+	}
+
 	spare := -g.Desired
 	var detached []string
 	for _, i := range g.Instances {

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
@@ -52,6 +53,9 @@ type Pod struct {
 	// described is what package podmove needs, and spread is nil without a hard topology spread constraint.
 	spread    *spread
 	described podmove.Pod
+	// requests are what it needs of a node, and affinity says which nodes suit it.
+	requests room
+	affinity nodeaffinity.RequiredNodeAffinity
 	// startup is how long its probes allow it to take until it is ready.
 	startup time.Duration
 
@@ -84,6 +88,7 @@ func Summarize(p *corev1.Pod) Pod {
 		critical: health.IsCritical(p), runsOnce: health.RunsOnce(p), spread: spreadOf(p),
 		toleratesCordon: slices.ContainsFunc(p.Spec.Tolerations, toleratesCordon), described: podmove.Describe(p), startup: startupAllowance(p),
 		live: health.IsLive(p), terminating: p.DeletionTimestamp != nil, trouble: troubleOf(p),
+		requests: requestsOf(p), affinity: nodeaffinity.GetRequiredNodeAffinity(p),
 	}
 	s.owner, s.workload = health.OwnersOf(p)
 	if s.terminating {

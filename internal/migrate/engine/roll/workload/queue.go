@@ -49,7 +49,7 @@ func (d *decider) takeTurns() {
 			queue = append(queue, queued{turns[p.workload], m, p})
 		}
 
-		d.waitsAsAWhole[name] = d.seen.nodes[name].isReplacedLater() && !begun[name] && slices.ContainsFunc(queue, d.needsAnothersTurn)
+		d.waitsAsAWhole[name] = d.seen.nodes[name].isReplacedLater() && d.draining[name] && !begun[name] && slices.ContainsFunc(queue, d.needsAnothersTurn)
 
 		// The other node's drain has a deadline. Two nodes whose budgets refuse take turns, and must not extend each other's.
 		if d.waitsAsAWhole[name] && !slices.ContainsFunc(queue, queued.wasRefused) {
@@ -98,7 +98,7 @@ func (d *decider) leavingNodes(moves map[podID]*move, begun map[string]bool) (na
 
 // openMove opens the move of a pod that works; nil for any other. Until its node is drained, nothing is opened that cannot be undone.
 func (d *decider) openMove(p *observedPod) *move {
-	isDue := d.asked[p.podID] || !d.seen.nodes[p.node].draining && !d.draining[p.node] && !p.runsOnce
+	isDue := d.asked[p.podID] || slices.Contains(d.seen.next, p.node) && !d.draining[p.node] && !p.runsOnce
 	if !isDue || !d.needsMove(p) || d.rules.Ignores(p.workload, p.Name) {
 		return nil
 	}

@@ -190,7 +190,12 @@ func (w *Watch) change(ctx context.Context, d decision) map[string]error {
 		b.do(id.key(), func(ctx context.Context) error { return w.deletePod(ctx, id) })
 	}
 	for _, id := range d.evictions {
-		b.do(id.key(), func(ctx context.Context) error { return unlessGone(w.evict(ctx, id)) })
+		b.do(id.key(), func(ctx context.Context) error {
+			if w.AllowsEviction != nil && !w.AllowsEviction(ctx, id.UID) {
+				return nil
+			}
+			return unlessGone(w.evict(ctx, id))
+		})
 	}
 	for _, r := range d.releases {
 		b.do(r.pod.key(), func(ctx context.Context) error { return w.release(ctx, r) })

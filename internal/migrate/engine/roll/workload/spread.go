@@ -8,7 +8,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	schedulingcorev1 "k8s.io/component-helpers/scheduling/corev1"
-	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"k8s.io/klog/v2"
 )
 
@@ -18,7 +17,6 @@ import (
 // A spread is what decides where the scheduler may put a pod that has hard constraints.
 type spread struct {
 	constraints []corev1.TopologySpreadConstraint
-	affinity    nodeaffinity.RequiredNodeAffinity
 	tolerations []corev1.Toleration
 }
 
@@ -34,7 +32,7 @@ func spreadOf(p *corev1.Pod) *spread {
 		return nil
 	}
 
-	return &spread{hard, nodeaffinity.GetRequiredNodeAffinity(p), p.Spec.Tolerations}
+	return &spread{hard, p.Spec.Tolerations}
 }
 
 // A domain has the nodes with one value of a topology key, such as a zone.
@@ -62,7 +60,7 @@ func (d *decider) domainsOf(p *observedPod, c corev1.TopologySpreadConstraint, n
 	byValue, byNode := map[string]*domain{}, map[string]*domain{}
 	for n := range nodes {
 		value, hasKey := nodes[n].Labels[c.TopologyKey]
-		isEligible, _ := p.spread.affinity.Match(&nodes[n]) // the API server has validated it
+		isEligible, _ := p.affinity.Match(&nodes[n]) // the API server has validated it
 		if !hasKey || !isEligible {
 			continue
 		}

@@ -104,7 +104,7 @@ func (d *decider) release(e *entry, m *move, p *observedPod, deployment nextpod.
 
 // giveUpSurge puts a pod back into its ReplicaSet. It is then tried and evicted, unless its node has yet to be cordoned.
 func (d *decider) giveUpSurge(m *move) {
-	m.AfterCordon, m.NoSurge = true, d.asked[m.Pod]
+	m.AfterCordon, m.NoSurge = true, d.asked[m.Pod] && !m.IsPilot
 	m.apply(mustStayInReplicaSet, d.now)
 }
 

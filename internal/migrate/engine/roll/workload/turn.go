@@ -35,10 +35,12 @@ type turn struct {
 	leastRefused *move
 	// upWithoutMoves is the workload's [entry.UpWithoutMoves] if a pod goes out now.
 	upWithoutMoves int
+	// places says where its pods are, or are going.
+	places places
 }
 
 func (d *decider) newTurn(e *entry) *turn {
-	t := &turn{entry: e, progress: d.progressOf(e), tried: map[health.Ref]bool{}, upWithoutMoves: d.count(e).working}
+	t := &turn{entry: e, progress: d.progressOf(e), tried: map[health.Ref]bool{}, upWithoutMoves: d.count(e).working, places: d.placesOf(e)}
 
 	successors := map[podID]bool{}
 	for _, m := range e.Moves {
@@ -137,6 +139,9 @@ func (d *decider) prepare(t *turn, m *move, p *observedPod) {
 	switch {
 	case mustBeTried && !d.try(t, m, p):
 		return
+	case d.awaitsSoak(t, m, p):
+		m.Entered = d.now // the time for which a move is patient begins afterwards
+		d.hold(t.entry, m, wait{reason: "pod " + p.Name + " stays until the first pod has soaked", paused: true, causedElsewhere: true, soaks: true})
 	case surges:
 		d.surge(t, m, p, j.workload)
 	default:
@@ -210,6 +215,8 @@ func (d *decider) sendOut(t *turn, m *move, p *observedPod, c condition) {
 	}
 
 	t.entry.UpWithoutMoves, m.Steady = t.upWithoutMoves, d.isSteady(p)
+	t.entry.IsUnsteady = t.entry.IsUnsteady || !m.Steady
+	t.places.send(p)
 	m.apply(c, d.now)
 }
 

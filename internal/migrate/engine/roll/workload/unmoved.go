@@ -1,5 +1,7 @@
 package workload
 
+import "maps"
+
 // This file is about the pods of a draining node that have no move: those that do not work, are given up, or get no successor.
 
 // evictPodsWithoutMoves lets the drains evict the pods that nothing can be done for.
@@ -11,6 +13,7 @@ func (d *decider) evictPodsWithoutMoves() {
 			kept[m.Node] = kept[m.Node] || m.State.isRunning() || m.State == terminating && d.seen.nodes[m.Node].healthy
 		}
 	}
+	maps.Copy(kept, d.out.soak.Keeps)
 	for _, a := range d.out.absences {
 		for _, name := range a.Keeps {
 			kept[name] = true
@@ -40,6 +43,7 @@ func (d *decider) evictPodsWithoutMoves() {
 
 		// Nothing brings these back, or the other pods may need them, so they stay for as long as the node may be opened again.
 		for _, p := range last {
+			d.out.heldUp[drain.node] = d.out.heldUp[drain.node] || d.out.soak.Keeps[drain.node]
 			d.letGoWithoutMove(p, kept[drain.node])
 		}
 	}

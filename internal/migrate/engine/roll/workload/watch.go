@@ -9,16 +9,22 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
 )
 
-// Config configures a [Watch]. All fields but Began and RecordStops are required.
+// Config configures a [Watch]. All fields but Began, Controls, AllowsEviction and RecordStops are required.
 type Config struct {
 	Rules
 	// Client calls the cluster's API.
 	Client typed.Client
+	// Controls returns the operator's current settings. Default: no workload soaks.
+	Controls func() roll.Controls
+	// AllowsEviction reports whether the load balancers can do without a pod that no drain evicts. Default: they can.
+	AllowsEviction func(ctx context.Context, pod types.UID) bool
 	// Began is when the run was first started. Default: now.
 	Began time.Time
 	// Load and Save keep a value as JSON for a later process. Load leaves the value as it is if none was saved.
@@ -42,6 +48,7 @@ type Watch struct {
 	// seen is the latest observation, and absences are its result.
 	seen     *observation
 	absences []roll.Absence
+	soak     roll.Soak
 	facts    map[read]fact
 	failures map[string]error
 	// blind is true if an observation has failed since the last one.
@@ -84,6 +91,9 @@ func (w *Watch) Observe(ctx context.Context, s roll.Snapshot, pods []Pod) ([]rol
 	o.booting = o.booting || w.blind
 	o.drains, o.stopping, o.facts, o.failures = w.drainRequests(), w.stopping, w.facts, w.failures
 	w.seen, w.blind = o, false
+	if w.Controls != nil {
+		o.applyControls(w.Rules, w.Controls(), s)
+	}
 
 	d := w.decide(ctx, o)
 	if d.err != nil {
@@ -98,6 +108,9 @@ func (w *Watch) Observe(ctx context.Context, s roll.Snapshot, pods []Pod) ([]rol
 
 	return d.absences, w.putBackCrashing(ctx, d.crashing)
 }
+
+// Soak returns what the latest observation has shown of the workloads that soak.
+func (w *Watch) Soak() roll.Soak { return w.soak }
 
 func hasClosedNodes(s roll.Snapshot) bool {
 	for _, g := range s.Groups {
@@ -133,7 +146,7 @@ func (w *Watch) commit(ctx context.Context, d decision) error {
 	if err := w.save(ctx, d.ledger); err != nil {
 		return err
 	}
-	w.absences, w.hasLateCrash = d.absences, w.hasLateCrash || d.hasLateCrash
+	w.absences, w.soak, w.hasLateCrash = d.absences, d.soak, w.hasLateCrash || d.hasLateCrash
 
 	if err := w.recordStops(ctx, d); err != nil {
 		return err
