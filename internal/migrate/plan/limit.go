@@ -95,7 +95,15 @@ func (p *Problem) limits() limit.Limits {
 		}
 	case byOperator, byLab:
 	}
-	return limit.Resolve(maxAway, groups)
+
+	limits := limit.Resolve(maxAway, groups)
+	if p.MusterReplacesWorkers() {
+		for _, g := range p.GroupsWithRole(cluster.RoleNode) {
+			limits.Groups[g.Name] = limits.Groups[g.Name].WithRoom(g.Room)
+		}
+	}
+
+	return limits
 }
 
 // MaxWorkersAway returns how many workers are replaced at once at most, if the groups keep their sizes.

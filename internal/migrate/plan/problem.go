@@ -222,6 +222,9 @@ type Group struct {
 	Live map[string]int `json:"live"`
 	// RollingUpdate is how many of its workers the spec lets be away at once.
 	RollingUpdate limit.Budget `json:"rollingUpdate,omitzero"`
+	// Room is how many extra instances the account's quota and the free addresses allowed when the plan was made; 0 if they set no limit.
+	// A run reads them again.
+	Room int `json:"room,omitempty"`
 }
 
 // Size returns the number of the group's nodes.
