@@ -44,6 +44,7 @@ type fakeCluster struct {
 	otherAPI            bool // the kubeconfig leads to another cluster
 	lockLost            bool
 	journal             roll.Journal
+	mostMachines        int // that the account's quota allows; 0 for any number
 	mostAway            int // the largest limit that has been in effect
 	transcript          strings.Builder
 	quiet               bool
@@ -60,6 +61,7 @@ type group struct {
 	desired      int
 	budget       limit.Budget
 	noCapacity   bool // it launches nothing
+	room         int
 	// launchFailure is the cloud's reason for that. Default "no capacity".
 	launchFailure string
 	// enlarged is true from Enlarge until Shrink. extra is 1 from Enlarge until Retire.
@@ -143,7 +145,7 @@ func (w *fakeCluster) interruptDrain(id string) {
 
 // fill launches the machines that a group lacks.
 func (w *fakeCluster) fill(g *group) {
-	for !g.noCapacity && g.count(func(m *machine) bool { return !m.Detached && !m.Warm }) < g.capacity() {
+	for !g.noCapacity && w.hasQuota() && g.count(func(m *machine) bool { return !m.Detached && !m.Warm }) < g.capacity() {
 		m := w.newMachine(g)
 		m.joins, m.waitsForVolumes = time.Now().Add(bootTime), g.controlPlane && len(g.machines) > 1
 		if m.replacesOwed = g.owed > 0; m.replacesOwed {
@@ -153,6 +155,14 @@ func (w *fakeCluster) fill(g *group) {
 			w.launch(m)
 		}
 	}
+}
+
+func (w *fakeCluster) hasQuota() bool {
+	machines := 0
+	for _, g := range w.groups {
+		machines += len(g.machines)
+	}
+	return w.mostMachines == 0 || machines < w.mostMachines
 }
 
 func (g *group) capacity() int { return g.desired + g.extra }
@@ -249,7 +259,7 @@ func (w *fakeCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	}
 	for _, g := range w.groups {
 		w.fill(g)
-		seen := roll.Group{Name: g.name, ControlPlane: g.controlPlane, GoesLast: g.goesLast, Desired: g.desired, Budget: g.budget}
+		seen := roll.Group{Name: g.name, ControlPlane: g.controlPlane, GoesLast: g.goesLast, Desired: g.desired, Budget: g.budget, Room: g.room}
 		for _, m := range g.machines {
 			i := m.Instance
 			if m.registered() && !w.otherAPI {
@@ -419,7 +429,7 @@ func (w *fakeCluster) checkLimit() {
 		})
 		unavailable += max(g.count(drained), g.owed+uncovered)
 	}
-	w.mostAway = max(w.mostAway, limit.Resolve(w.orders.MaxAway, workers).Total)
+	w.mostAway = max(w.mostAway, limit.Resolve(w.orders.MaxAway, workers).MostAway())
 	if detached > w.mostAway || unavailable > w.mostAway {
 		w.t.Errorf("%d nodes are detached and %d unavailable; the limit is %d", detached, unavailable, w.mostAway)
 	}
@@ -468,7 +478,12 @@ func (w *fakeCluster) Finish(_ context.Context, done []roll.Replacement, p roll.
 		ids = append(ids, r.ID)
 	}
 	w.journal.Unfinished = slices.DeleteFunc(w.journal.Unfinished, func(r roll.Replacement) bool { return slices.Contains(done, r) })
-	w.logf("replaced %s; %s", strings.Join(ids, " "), p)
+
+	what := "replaced"
+	if done[0].OnlyLaunch {
+		what = "launched the successor of"
+	}
+	w.logf("%s %s; %s", what, strings.Join(ids, " "), p)
 	if !p.Validated {
 		w.logf("the cluster does not pass validation yet")
 	}
@@ -503,7 +518,7 @@ func (w *fakeCluster) run(o roll.Options) string {
 	switch err := r.Run(w.t.Context()); {
 	case err == nil:
 		w.Log("done")
-	case errors.Is(err, roll.ErrPaused):
+	case errors.Is(err, roll.ErrPaused) && !errors.Is(err, roll.ErrPausedMidway):
 		w.Log("paused")
 	default:
 		w.Log("stopped: " + err.Error())

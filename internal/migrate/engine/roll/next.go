@@ -59,6 +59,10 @@ func decideNext(v *view) decision {
 		return decision{stop: err}
 	}
 
+	if launches := v.supersededLaunches(); len(launches) > 0 {
+		return decision{finished: launches}
+	}
+
 	blockers := v.blockers()
 	if finished := v.finishedReplacements(len(blockers) > 0); len(finished) > 0 {
 		return decision{finished: finished}

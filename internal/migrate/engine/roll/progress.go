@@ -69,7 +69,7 @@ func (p *replacementTimer) progress(v *view) Progress {
 		}
 	}
 
-	if p.n > 0 {
+	if p.n > 0 && !v.Canary {
 		rounds = max(rounds, countRounds(left, min(width, v.total)))
 		progress.Left = time.Duration(rounds) * p.sum / time.Duration(p.n)
 	}

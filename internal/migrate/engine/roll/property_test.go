@@ -69,9 +69,16 @@ func newFaults(t *testing.T, n uint64, total *tally) *faults {
 		*total = tally{}
 	}
 	r := rand.New(rand.NewPCG(n, 30))
-	budget := []limit.Budget{surge, noSurge, {Surge: 2}, {Unavailable: 2}, {Surge: 1, Unavailable: 1}}[r.IntN(5)]
+	budget := []limit.Budget{surge, noSurge, {Surge: 2}, {Unavailable: 2}, {Surge: 1, Unavailable: 1}, together, together}[r.IntN(7)]
 	f := &faults{fakeCluster: newFakeCluster(t, budget, []int{1 + r.IntN(5), r.IntN(3)}...), rand: r, total: *total, kill: func() {}}
 	f.quiet, f.drainTime, f.orders.MaxAway.N = *seed == 0, 19*time.Second, r.IntN(4)
+	if budget.Together {
+		f.orders.MaxAway.N = 0
+		f.groups[3].room = r.IntN(3)
+		if r.IntN(3) == 0 {
+			f.mostMachines = f.launched + 1 + r.IntN(3)
+		}
+	}
 	if f.options.ControlPlane = r.IntN(3) == 0; f.options.ControlPlane {
 		if r.IntN(2) == 0 {
 			f.keepOneControlPlaneNode()
@@ -159,7 +166,19 @@ func (f *faults) process() error {
 	ctx, kill := context.WithCancel(f.t.Context())
 	defer kill()
 	f.do("a process starts", func() { f.kill, f.lockLost = kill, false })
-	r := f.newRoll(f.options)
+
+	if !f.options.ControlPlane && f.groups[3].budget.Together {
+		canary := f.options
+		canary.Canary = true
+		if err := f.roll(ctx, canary); err != nil {
+			return err
+		}
+	}
+	return f.roll(ctx, f.options)
+}
+
+func (f *faults) roll(ctx context.Context, o roll.Options) error {
+	r := f.newRoll(o)
 	r.Interval, r.JoinTimeout = 10*time.Second, 3*time.Minute // fewer observations make 10,000 runs affordable
 	err := r.Run(ctx)
 	if err != nil && ctx.Err() == nil {
@@ -174,7 +193,7 @@ func (f *faults) run() {
 		f.do("the operator corrects the context", func() { f.otherAPI = f.otherAPI && n%2 == 0 })
 	}
 	f.do("the operator repairs everything", func() {
-		f.calm, f.failures, f.otherAPI = true, nil, false
+		f.calm, f.failures, f.otherAPI, f.mostMachines = true, nil, false, 0
 		for _, g := range f.groups {
 			g.noCapacity = false
 			for _, m := range g.machines {

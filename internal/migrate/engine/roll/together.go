@@ -32,6 +32,18 @@ func (v *view) isLeftToNextRoll(g *groupView, i *instanceView) bool {
 	return v.onlyLaunches(g) && i.Outdated && i.isDetached() && i.mayRunPods() && isUntouched
 }
 
+// supersededLaunches returns the canaries that began as mere launches, and have to be whole replacements after all. Each ends, and the
+// replacement is recorded with its next action.
+func (v *view) supersededLaunches() (all []*replacement) {
+	for _, r := range v.history.replacements {
+		isWhole := func(g *groupView) bool { return g.Name == r.Group && !v.onlyLaunches(g) }
+		if r.OnlyLaunch && slices.ContainsFunc(v.groups, isWhole) {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
 // awaitsSuccessors reports whether successors that were launched together have yet to join. Until they have, no drain begins: its pods would go
 // to other old nodes, and move twice.
 func (v *view) awaitsSuccessors() bool {

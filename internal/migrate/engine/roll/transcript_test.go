@@ -14,6 +14,7 @@ import (
 
 var (
 	surge     = limit.Budget{Surge: 1}
+	together  = limit.Budget{Surge: 1, Together: true}
 	noSurge   = limit.Budget{Unavailable: 1}
 	coreDNS   = roll.Failure{Subject: "system-cluster-critical pod kube-system/coredns-0", Reason: "is pending"}
 	cniCrash  = "has a system-node-critical pod kube-system/cilium that is not ready (agent: CrashLoopBackOff)"
@@ -95,8 +96,16 @@ var startingClusters = map[string]struct {
 			return nil
 		}
 	}},
-	"growing-batches":     {surge, []int{11}, func(w *fakeCluster) { w.orders.MaxAway = limit.Amount{N: 4} }},
-	"groups-side-by-side": {surge, []int{3, 3}, func(w *fakeCluster) { w.orders.MaxAway = limit.Amount{N: 50, Percent: true} }},
+	"sliding-window":            {surge, []int{11}, func(w *fakeCluster) { w.orders.MaxAway = limit.Amount{N: 4} }},
+	"groups-side-by-side":       {surge, []int{3, 3}, func(w *fakeCluster) { w.orders.MaxAway = limit.Amount{N: 50, Percent: true} }},
+	"together":                  {together, []int{3, 2}, nil},
+	"together-room":             {together, []int{5}, func(w *fakeCluster) { w.groups[3].room = 3 }},
+	"together-refused":          {together, []int{6}, func(w *fakeCluster) { w.mostMachines = 11 }},
+	"together-canaries-refused": {together, []int{2, 2}, func(w *fakeCluster) { w.mostMachines = 8 }},
+	"together-pause": {together, []int{3}, func(w *fakeCluster) {
+		w.at(5*time.Minute, "pause", func() { w.orders.Pause = true })
+	}},
+	"together-limit": {together, []int{3}, func(w *fakeCluster) { w.orders.MaxAway = limit.Amount{N: 1} }},
 	"slow-node": {limit.Budget{Surge: 2}, []int{5}, func(w *fakeCluster) {
 		w.launch = func(m *machine) {
 			if m.ID == "i-10" {

@@ -16,11 +16,10 @@ func TestEstimateFollowsTheBatches(t *testing.T) {
 		"no groups":                         {},
 		"nothing to replace":                {Amount{N: 5}, []group{{0, 9, 1}, {0, 0, 1}}, 0, 0},
 		"one at a time":                     {Amount{}, []group{{20, 0, 1}, {10, 0, 1}}, 2, 28},
-		"1, then 2, 4, 8, 16, 9 times 30":   {Amount{10, true}, []group{{300, 0, 1}}, 1, 13},
-		"1, 2, then 4, 8, 16, 9 times 30":   {Amount{10, true}, []group{{100, 0, 1}, {100, 0, 1}, {100, 0, 1}}, 2, 12},
-		"a half-done group is at full pace": {Amount{N: 30}, []group{{60, 240, 1}}, 0, 2},
-		"a group's own batches still grow":  {Amount{N: 30}, []group{{0, 200, 1}, {7, 0, 1}}, 1, 2},
-		"the slowest group sets the time":   {Amount{}, []group{{100, 0, 25}, {40, 0, 1}}, 2, 39},
+		"1, then 10 times 30":               {Amount{10, true}, []group{{300, 0, 1}}, 1, 10},
+		"the canaries go side by side":      {Amount{10, true}, []group{{100, 0, 1}, {100, 0, 1}, {100, 0, 1}}, 1, 10},
+		"a half-done group needs no canary": {Amount{N: 30}, []group{{60, 240, 1}}, 0, 2},
+		"the slowest group sets the time":   {Amount{}, []group{{100, 0, 25}, {40, 0, 1}}, 1, 39},
 	} {
 		var groups []Group
 		var progress []Progress

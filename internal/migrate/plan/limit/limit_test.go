@@ -2,6 +2,7 @@ package limit
 
 import (
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -55,10 +56,10 @@ func TestResolve(t *testing.T) {
 		maxAway Amount
 		want    Limits
 	}{
-		"the spec's is the most that one group can have away": {Amount{}, limits(7, Budget{1, 0}, Budget{5, 2}, Budget{0, 50})},
-		"a number takes no more capacity from surging groups": {Amount{N: 10}, limits(10, Budget{10, 0}, Budget{8, 2}, Budget{0, 10})},
-		"a single node surges":                                {Amount{N: 1}, limits(1, Budget{1, 0}, Budget{1, 0}, Budget{0, 1})},
-		"a percentage is one of all workers":                  {Amount{10, true}, limits(30, Budget{30, 0}, Budget{28, 2}, Budget{0, 30})},
+		"the spec's is the most that one group can have away": {Amount{}, limits(7, Budget{Surge: 1}, Budget{Surge: 5, Unavailable: 2}, Budget{Unavailable: 50})},
+		"a number takes no more capacity from surging groups": {Amount{N: 10}, limits(10, Budget{Surge: 10}, Budget{Surge: 8, Unavailable: 2}, Budget{Unavailable: 10})},
+		"a single node surges":                                {Amount{N: 1}, limits(1, Budget{Surge: 1}, Budget{Surge: 1}, Budget{Unavailable: 1})},
+		"a percentage is one of all workers":                  {Amount{10, true}, limits(30, Budget{Surge: 30}, Budget{Surge: 28, Unavailable: 2}, Budget{Unavailable: 30})},
 	} {
 		if diff := cmp.Diff(test.want, Resolve(test.maxAway, groups)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
@@ -67,6 +68,33 @@ func TestResolve(t *testing.T) {
 	for _, maxAway := range []Amount{{}, {1, true}} {
 		if got := Resolve(maxAway, []Group{{Name: "empty"}}).Total; got != 1 {
 			t.Errorf("%v of no workers: a total of %d, want 1", maxAway, got)
+		}
+	}
+}
+
+func TestOnlyTheSpecOrTheFlagLimitsAGroupThatCanSurge(t *testing.T) {
+	free := Budget{Surge: 1, Together: true}
+	groups := []Group{{"a", 30, free}, {"b", 10, free}, {"stated", 9, Budget{Surge: 2}}}
+
+	for name, test := range map[string]struct {
+		maxAway Amount
+		groups  []Group
+		want    int
+	}{
+		"all workers":                 {Amount{}, groups[:2], 40},
+		"beside a group with a limit": {Amount{}, groups, 42},
+		"the flag limits all groups":  {Amount{N: 5}, groups, 5},
+	} {
+		if got := Resolve(test.maxAway, test.groups).MostAway(); got != test.want {
+			t.Errorf("%s: %d workers at once, want %d", name, got, test.want)
+		}
+	}
+}
+
+func TestTheDefaultSoakGrowsWithTheWorkers(t *testing.T) {
+	for workers, want := range map[int]time.Duration{1: 5 * time.Minute, 9: 9 * time.Minute, 200: 15 * time.Minute} {
+		if got := DefaultSoak(workers); got != want {
+			t.Errorf("%d workers soak for %s, want %s", workers, got, want)
 		}
 	}
 }

@@ -38,22 +38,23 @@ func TestBudgetsAreThoseOfKops(t *testing.T) {
 		noSurge, manual      bool
 		want                 Budget
 	}{
-		{name: "the default on AWS", want: Budget{Surge: 1}},
+		{name: "the default on AWS", want: Budget{Surge: 1, Together: true}},
+		{name: "the same, stated", cluster: "maxSurge: 1", want: Budget{Surge: 1}},
 		{name: "the default elsewhere", noSurge: true, want: Budget{Unavailable: 1}},
-		{name: "the cluster's", cluster: "maxSurge: 4, maxUnavailable: 2", want: Budget{4, 2}},
-		{name: "the group's, field by field", cluster: "maxSurge: 4, maxUnavailable: 2", group: "maxSurge: 3", want: Budget{3, 2}},
-		{name: "a group's 0 overrides", cluster: "maxSurge: 4, maxUnavailable: 2", group: "maxSurge: 0", want: Budget{0, 2}},
-		{name: "a group's null does not", cluster: "maxSurge: 4", group: "maxSurge: null", want: Budget{4, 0}},
-		{name: "without surge one is unavailable", cluster: "maxSurge: 0", want: Budget{0, 1}},
-		{name: "0% is no surge", cluster: "maxSurge: 0%", want: Budget{0, 1}},
-		{name: "surge is rounded up", cluster: "maxSurge: 21%", want: Budget{3, 0}},
-		{name: "unavailable is rounded down", cluster: "maxUnavailable: 29%", want: Budget{1, 2}},
-		{name: "but not to 0", cluster: "maxUnavailable: 0%", want: Budget{1, 1}},
-		{name: "unless it is the number 0", cluster: "maxUnavailable: 0", want: Budget{1, 0}},
-		{name: "drainAndTerminate of the cluster", cluster: "drainAndTerminate: false", manual: true, want: Budget{1, 0}},
-		{name: "drainAndTerminate of the group", cluster: "drainAndTerminate: false", group: "drainAndTerminate: true", want: Budget{1, 0}},
-		{name: "unlike kOps, both 0 still replaces", cluster: "maxSurge: 0", group: "maxUnavailable: 0", want: Budget{0, 1}},
-		{name: "unlike kOps, no surge outside AWS", cluster: "maxSurge: 5", noSurge: true, want: Budget{0, 1}},
+		{name: "the cluster's", cluster: "maxSurge: 4, maxUnavailable: 2", want: Budget{Surge: 4, Unavailable: 2}},
+		{name: "the group's, field by field", cluster: "maxSurge: 4, maxUnavailable: 2", group: "maxSurge: 3", want: Budget{Surge: 3, Unavailable: 2}},
+		{name: "a group's 0 overrides", cluster: "maxSurge: 4, maxUnavailable: 2", group: "maxSurge: 0", want: Budget{Unavailable: 2}},
+		{name: "a group's null does not", cluster: "maxSurge: 4", group: "maxSurge: null", want: Budget{Surge: 4}},
+		{name: "without surge one is unavailable", cluster: "maxSurge: 0", want: Budget{Unavailable: 1}},
+		{name: "0% is no surge", cluster: "maxSurge: 0%", want: Budget{Unavailable: 1}},
+		{name: "surge is rounded up", cluster: "maxSurge: 21%", want: Budget{Surge: 3}},
+		{name: "unavailable is rounded down", cluster: "maxUnavailable: 29%", want: Budget{Surge: 1, Unavailable: 2}},
+		{name: "but not to 0", cluster: "maxUnavailable: 0%", want: Budget{Surge: 1, Unavailable: 1}},
+		{name: "unless it is the number 0", cluster: "maxUnavailable: 0", want: Budget{Surge: 1}},
+		{name: "drainAndTerminate of the cluster", cluster: "drainAndTerminate: false", manual: true, want: Budget{Surge: 1}},
+		{name: "drainAndTerminate of the group", cluster: "drainAndTerminate: false", group: "drainAndTerminate: true", want: Budget{Surge: 1, Together: true}},
+		{name: "unlike kOps, both 0 still replaces", cluster: "maxSurge: 0", group: "maxUnavailable: 0", want: Budget{Unavailable: 1}},
+		{name: "unlike kOps, no surge outside AWS", cluster: "maxSurge: 5", noSurge: true, want: Budget{Unavailable: 1}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			p, err := policyOf(t, manifest(test.cluster, test.group))

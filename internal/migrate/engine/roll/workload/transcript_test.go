@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +20,8 @@ import (
 // A player shows a world to [decide]. It keeps the ledger only as JSON, so a transcript fails if a part of it is not stored.
 type player struct {
 	*world
-	rules Rules
+	rules    Rules
+	controls roll.Controls
 	// ignored has the names of workloads, and accepted the subjects of findings.
 	ignored, accepted []string
 	stored            []byte
@@ -71,6 +73,9 @@ func TestTranscripts(t *testing.T) {
 			"stop":     silent(func([]string) { p.stop() }),
 			"kill":     silent(func([]string) { p.kill() }),
 			"rollback": silent(func([]string) { p.rules.Rollback = true }),
+			"together": silent(func([]string) { p.together = true }),
+			"soak":     silent(func(words []string) { p.controls.Soak, _ = time.ParseDuration(words[0]) }),
+			"fits":     silent(func(words []string) { p.podsPerNode, _ = strconv.ParseInt(words[0], 10, 64) }),
 			"holdups":  silent(func([]string) { p.showsHoldUps = true }),
 			"stored":   func(args string) (string, error) { p.stored = []byte(args); return "", nil },
 			"look":     p.look,
@@ -119,6 +124,7 @@ func (p *player) decide(after time.Duration) (decision, error) {
 	p.now = p.now.Add(after)
 	p.seen = newObservation(p.rules, p.snapshot(), p.summaries(), p.seen)
 	p.seen.drains, p.seen.stopping, p.seen.facts, p.seen.failures = p.drains, p.stopping, p.facts, p.failures
+	p.seen.applyControls(p.rules, p.controls, p.snapshot())
 
 	d := decide(p.rules, l, p.seen)
 	for ; len(d.reads) > 0; d = decide(p.rules, l, p.seen) {
@@ -171,11 +177,24 @@ func (p *player) look(after string) (string, error) {
 		say("give up %s: %s", given.Subject, given.Reason)
 	}
 	describeAbsences(d.absences, say)
+	p.describeSoak(d, say)
 	if p.showsHoldUps {
 		say("drains whose time does not count: %v", slices.Sorted(maps.Keys(d.heldUp)))
 	}
 
 	return text.String(), errors.Join(errs...)
+}
+
+func (p *player) describeSoak(d decision, say func(string, ...any)) {
+	if d.soak.Workloads == 0 {
+		return
+	}
+
+	names := func(set map[string]bool) []string {
+		return slices.DeleteFunc(slices.Sorted(maps.Keys(set)), func(name string) bool { return !set[name] })
+	}
+	say("%d soaking for %s; kept %v, delayed %v, resting %v",
+		d.soak.Workloads, d.soak.Until.Sub(p.now), names(d.soak.Keeps), names(d.soak.Delays), names(d.resting))
 }
 
 func describeAbsences(absences []roll.Absence, say func(string, ...any)) {

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -20,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
 	"github.com/muster-dev/muster/internal/migrate/observe/podmove"
+	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
 // A world is a cluster in which nothing happens by itself. All its objects are in the namespace shop.
@@ -42,13 +44,16 @@ type world struct {
 	denied map[string]bool
 	// timesOut is true while the API server creates no pod, and gives no verdict on it.
 	timesOut bool
+	// together is true if the group has no limit, and podsPerNode is how many pods fit on a node.
+	together    bool
+	podsPerNode int64
 }
 
 func newWorld() *world {
 	return &world{
 		now:    time.Date(2027, 1, 5, 9, 0, 0, 0, time.UTC),
 		owners: map[string]nextpod.Owner{}, refusals: map[string]string{}, events: map[string]corev1.Event{}, denied: map[string]bool{},
-		nodeNames: map[string]string{}, zones: map[string]string{},
+		nodeNames: map[string]string{}, zones: map[string]string{}, podsPerNode: 110,
 	}
 }
 
@@ -67,6 +72,8 @@ func (w *world) setNode(name string, traits ...string) {
 			w.zones[name] = value
 		case "detached":
 			i.Detached = true
+		case "tainted":
+			i.Node.Tainted = true
 		case "interrupted":
 			i.Node.Interrupted = true
 		case "works":
@@ -82,7 +89,7 @@ func (w *world) setNode(name string, traits ...string) {
 }
 
 func (w *world) snapshot() roll.Snapshot {
-	g := roll.Group{Name: "nodes", Instances: w.instances}
+	g := roll.Group{Name: "nodes", Instances: w.instances, Budget: limit.Budget{Together: w.together}}
 	for _, i := range w.instances {
 		if !i.Detached {
 			g.Desired++
@@ -360,7 +367,9 @@ func (w *world) answer(r read) fact {
 		f.volumes = w.volumes
 	case readNodes:
 		for _, i := range w.instances {
-			f.nodes = append(f.nodes, corev1.Node{Name: i.ID, Labels: map[string]string{corev1.LabelTopologyZone: w.zones[i.ID]}})
+			n := corev1.Node{Name: i.ID, Labels: map[string]string{corev1.LabelTopologyZone: w.zones[i.ID]}}
+			n.Status.Allocatable = corev1.ResourceList{corev1.ResourcePods: *resource.NewQuantity(w.podsPerNode, resource.DecimalSI)}
+			f.nodes = append(f.nodes, n)
 		}
 	case readTrial:
 		f.next = &corev1.Pod{Namespace: "shop", Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "shop/app:1"}}}}
