@@ -102,7 +102,7 @@ func (r *Roll) Run(ctx context.Context) error {
 			if err := r.shrink(ctx, d.shrinkage); err != nil {
 				return err
 			}
-		case d.waiting != "" && d.waiting != waiting && time.Since(logged) >= waitLogInterval:
+		case d.waiting != "" && !d.soaks && d.waiting != waiting && time.Since(logged) >= waitLogInterval:
 			r.Supervisor.Log("waiting: " + d.waiting)
 			waiting, logged = d.waiting, time.Now()
 		}
