@@ -8,7 +8,7 @@ import (
 
 // AddMaxAway adds --max-away, the number or percentage of workers replaced at once. If unset, amount stays zero.
 func AddMaxAway(cmd *cobra.Command, amount *limit.Amount) {
-	cmd.Flags().Var(maxAway{amount}, "max-away", "`number` or percentage of a cluster's workers to replace at once, such as 3 or 10% (default: the spec's rollingUpdate)")
+	cmd.Flags().Var(maxAway{amount}, "max-away", "`number` or percentage of a cluster's workers to replace at once, such as 3 or 10% (default: the spec's rollingUpdate; if that sets no limit, all on AWS)")
 }
 
 // maxAway is the value of the flag.

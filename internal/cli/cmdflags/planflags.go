@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -21,12 +22,13 @@ type Plan struct {
 	via, endpoints                     string
 	noTemporaryChanges, createBalancer bool
 	maxAway                            limit.Amount
+	soak                               *time.Duration
 	toKops                             ToKops
 	viaFlag                            *pflag.Flag
 }
 
 // PlanFlags are the names of the flags that [Plan.AddTo] adds.
-var PlanFlags = []string{ToKopsFlag, "via", "max-away", "create-balancer", "endpoints", "no-bridge"}
+var PlanFlags = []string{ToKopsFlag, "via", "max-away", SoakFlag, "create-balancer", "endpoints", "no-bridge"}
 
 // AddTo adds the flags that shape a migration plan to cmd, such as --via, --endpoints and --max-away.
 func (f *Plan) AddTo(cmd *cobra.Command) {
@@ -39,6 +41,7 @@ func (f *Plan) AddTo(cmd *cobra.Command) {
 	f.toKops.AddTo(cmd, "`release` of kOps that migrates or upgrades the cluster")
 	set.Lookup(ToKopsFlag).DefValue = kops.MigrationRelease.String()
 	AddMaxAway(cmd, &f.maxAway)
+	AddSoak(cmd, &f.soak)
 	console.CompleteFlag(cmd, "via", string(plan.Kops), string(plan.Terraform), string(plan.Lab))
 	console.CompleteFlag(cmd, "endpoints", string(plan.Balancer), string(plan.Addresses))
 }
@@ -48,7 +51,7 @@ func (f *Plan) AddTo(cmd *cobra.Command) {
 func (f *Plan) Options(to cluster.DNSMode) (plan.Options, error) {
 	a := plan.Options{
 		To: cluster.DNSMode(strings.ToLower(string(to))), Via: plan.Executor(strings.ToLower(f.via)), Endpoints: plan.Endpoints(f.endpoints),
-		NoTemporaryChanges: f.noTemporaryChanges, CreateBalancer: f.createBalancer, MaxAway: f.maxAway,
+		NoTemporaryChanges: f.noTemporaryChanges, CreateBalancer: f.createBalancer, MaxAway: f.maxAway, Soak: f.soak,
 	}
 	if r := kops.Release(f.toKops); !r.Has(kops.Gossip) { // a plan does not record the default
 		a.ToKops = r

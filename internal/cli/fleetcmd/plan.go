@@ -37,6 +37,10 @@ clusters with a higher risk last. It changes nothing in the clusters.
 It leaves out clusters that are not ready to migrate, prints the reason, and
 exits with code 3. If it leaves out all clusters, it exits with code 4.
 
+Clusters that are migrated at once may share an account's quota. So they keep
+the limit of kOps's rollingUpdate, unless you pass --max-away. New workers are
+launched together only with --max-clusters 1, and without --max-nodes-away.
+
   muster fleet plan 'ci-*' --max-clusters 5 --hours 'Mon-Fri 09:00-17:00' -o waves.yaml
 
 ` + console.ExitCodes,
@@ -58,6 +62,7 @@ exits with code 3. If it leaves out all clusters, it exits with code 4.
 	f.StringVar((*string)(&o.waves.Budget.Hours), "hours", "", "maintenance `window`, such as 'Mon-Fri 09:00-17:00 Europe/Berlin' (default: always)")
 	f.IntVar(&o.waves.Tolerate, "tolerate", 0, "how many clusters of a wave may fail without halting the fleet; none of the first wave may")
 	cmdflags.AddMaxAway(cmd, &o.ask.MaxAway)
+	cmdflags.AddSoak(cmd, &o.ask.Soak)
 	f.BoolVar(&o.ask.NoTemporaryChanges, "no-bridge", false, "plan without temporary changes, as for muster plan cluster")
 	f.BoolVar(&o.ask.CreateBalancer, "create-balancer", false, "let a plan create a load balancer for a cluster that has none")
 	f.StringVarP(&o.output, "output", "o", "text", "text or yaml on standard output, or a `file` to write: NAME.yaml")
@@ -93,6 +98,10 @@ func (o *planOptions) planAndWriteWaves(ctx context.Context, s console.Streams, 
 			return err
 		}
 	}
+
+	// A run counts the free quota for itself alone, and --max-nodes-away counts the nodes of each plan.
+	o.ask.KeepsKopsLimit = o.waves.Budget.Clusters > 1 || o.waves.Budget.NodesAway > 0
+
 	found, err := o.planSelectedClusters(ctx, s, patterns)
 	if err != nil {
 		return err
@@ -154,6 +163,21 @@ func printWaves(s console.Streams, f wave.File) {
 	fmt.Fprintf(s.Out, "fleet %s   %s in %s   about %s without waits\n%s\n\n", f.Short(),
 		console.Count(len(rows)-1, "cluster", "clusters"), console.Count(len(f.Waves), "wave", "waves"), humanize.Minutes(minutes), describeFleetLimits(f.Budget))
 	console.FoldRowsTo(s.Out, rows, s.Width())
+
+	if text := describeExtraInstances(f); text != "" {
+		fmt.Fprintf(s.Out, "\n%s\n", text)
+	}
+}
+
+// describeExtraInstances returns the sentence of the cluster that runs the most extra instances; empty if Muster replaces no real workers.
+func describeExtraInstances(f wave.File) string {
+	most := slices.MaxFunc(f.Clusters(), func(a, b wave.Cluster) int { return a.Plan.Problem.ExtraInstances() - b.Plan.Problem.ExtraInstances() })
+	text := most.Plan.Problem.DescribeExtraInstances()
+	if text == "" {
+		return ""
+	}
+
+	return "No cluster runs more extra instances than " + console.Cell(most.Name) + ":\n" + text
 }
 
 func describeFleetLimits(b wave.Budget) string {

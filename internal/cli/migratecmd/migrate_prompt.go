@@ -111,11 +111,16 @@ func (p prompt) print(w io.Writer) {
 }
 
 // describeSideEffects returns the line of a plan that says what every migration does besides; empty if kOps has not previewed that.
-func describeSideEffects(v verdict.Verdict, width int) (line string) {
-	if text := v.Input.Inspection.Previews.DescribeLostActions(); text != "" {
-		line = "  " + strings.Join(console.FillParagraph(text, width-len("  ")), "\n  ") + "\n"
+func describeSideEffects(v verdict.Verdict, width int) string {
+	return describeInPlan(v.Input.Inspection.Previews.DescribeLostActions(), width)
+}
+
+// describeInPlan returns the rows of a text below a plan's stages; empty for an empty text.
+func describeInPlan(text string, width int) string {
+	if text == "" {
+		return ""
 	}
-	return line
+	return "  " + strings.Join(console.FillParagraph(text, width-len("  ")), "\n  ") + "\n"
 }
 
 // describePlan returns a plan's headline and its stages.

@@ -108,7 +108,7 @@ func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) 
 		rows -= 2 // for another question
 	}
 
-	screen := newPrompt(describePlan(file, width)+describeSideEffects(p.verdict, width), append(m.cautionsOfThisCall(p), m.cautionsOf(p.verdict, file, p.seen.Nodes)...), width, rows)
+	screen := newPrompt(describePlan(file, width)+describeInPlan(d.describeExtraInstances(), width)+describeSideEffects(p.verdict, width), append(m.cautionsOfThisCall(p), m.cautionsOf(p.verdict, file, p.seen.Nodes)...), width, rows)
 	if p.listsSteps {
 		d.printSteps(w, width)
 	}

@@ -78,6 +78,9 @@ func (m *migration) checkPlanFlags(run runstate.Record) error {
 	if ask.MaxAway != was.MaxAway && m.cmd.Flags().Changed("max-away") {
 		console.Warnf(m.s.Err, "the run has its plan already, so --max-away has no effect; to change the limit: %s", m.Shell().Muster("reconcile limit").Add("--max-away %s", ask.MaxAway))
 	}
+	if ask.Soak != nil && *ask.Soak != run.Control.SoakTime(run.Plan.Problem.Soak()) {
+		console.Warnf(m.s.Err, "the run has its plan already, so --soak has no effect; to change the soak: %s", m.Shell().Muster("reconcile limit").Add("--soak %s", plan.FormatSoak(*ask.Soak)))
+	}
 
 	return nil
 }

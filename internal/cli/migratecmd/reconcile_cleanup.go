@@ -67,6 +67,10 @@ func (o *cleanupOptions) cleanUp(ctx context.Context, s console.Streams) error {
 		return fmt.Errorf("read %s of run %s: %w", runstate.EvictionsName, at.record.ID, err)
 	}
 
+	if n := at.status.ExtraInstances; n > 0 {
+		console.Warnf(s.Err, "the run may have left %s, and a cleanup terminates none; see: %s", humanize.Count(n, "extra instance"), at.hints.Status())
+	}
+
 	changes := describeCleanup(left)
 	if changes == "" {
 		_, err = fmt.Fprintf(s.Out, "Run %s has left no pod and no taint to clean up.\n", at.record.ID)

@@ -3,12 +3,17 @@ package migratecmd
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
@@ -17,31 +22,41 @@ import (
 
 func newReconcileLimit(s console.Streams) *cobra.Command {
 	var o limitOptions
-	cmd := newControlCommand(s, "limit NAME --max-away AMOUNT", "Change how many workers a run replaces at once", o.changeWorkerReplacementLimit)
-	cmd.Long = `limit changes --max-away of a run, whether it is running or not. A lower limit
-interrupts nothing: no further worker is replaced until the run is below it.
+	cmd := newControlCommand(s, "limit NAME [--max-away AMOUNT] [--soak DURATION]", "Change how many workers a run replaces at once, or its soak", o.changeLimits)
+	cmd.Long = `limit changes --max-away or --soak of a run, whether it is running or not. A lower
+limit interrupts nothing: no further worker is replaced until the run is below it.
 Control-plane nodes are always replaced one at a time.
 
   muster reconcile limit atlas.k8s.local --max-away 10%
+  muster reconcile limit atlas.k8s.local --soak 0
+
+With --max-away spec, the run goes on as if it was planned without --max-away: on
+AWS, a group whose spec sets no limit gets all its new workers together. --soak 0
+ends the soak of all workloads, and of those that have yet to move.
 
 In a fleet with --max-nodes-away, more workers than the fleet counts for this
 cluster are refused (exit 4) without --force.`
 
-	cmd.PreRunE = func(*cobra.Command, []string) error { return o.parseMaxAway() }
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { return o.parse(cmd.Flags().Changed("max-away")) }
 	cmd.Flags().StringVar(&o.value, "max-away", "", "`amount` of workers in all instance groups together: a number, a percentage, or spec for the spec's rollingUpdate")
+	cmd.Flags().Var(cmdflags.SoakValue{Soak: &o.soak}, cmdflags.SoakFlag, "`duration` of each workload's soak, counted from its beginning: up to 24h, or 0 to end it")
 	cmd.Flags().BoolVar(&o.force, "force", false, "allow more workers than the cluster's fleet counts for it")
 
 	return cmd
 }
 
 type limitOptions struct {
-	value  string
+	value  string       // of --max-away; empty if there is none
 	amount limit.Amount // zero for the spec's
+	soak   *time.Duration
 	force  bool
 }
 
-func (o *limitOptions) parseMaxAway() (err error) {
-	if o.value == runstate.MaxAwayFromSpec {
+func (o *limitOptions) parse(hasMaxAway bool) (err error) {
+	switch {
+	case !hasMaxAway && o.soak == nil:
+		return console.Usagef("nothing to change; pass --max-away, --soak or both")
+	case !hasMaxAway, o.value == runstate.MaxAwayFromSpec:
 		return nil
 	}
 
@@ -50,71 +65,103 @@ func (o *limitOptions) parseMaxAway() (err error) {
 		return console.Usagef("--max-away %q: %w, or spec", o.value, err)
 	}
 
+	o.value = o.amount.String()
 	return nil
 }
 
-func (o *limitOptions) changeWorkerReplacementLimit(ctx context.Context, at runState, w runstate.Request) (message string, err error) {
+func (o *limitOptions) changeLimits(ctx context.Context, at runState, w runstate.Request) (string, error) {
 	starts, err := at.record.Starts()
 	if err != nil {
 		return "", err
 	}
 	if via := at.record.Plan.Problem.Via; via != plan.Kops && !(runner.History{Starts: starts}).DrivesTerraform() {
-		return "", console.Usagef("run %s of %s was planned with --via %s, where --max-away does not apply", at.status.Run, at.status.Cluster, via)
+		flag := "--max-away"
+		if o.value == "" {
+			flag = "--soak"
+		}
+		return "", console.Usagef("run %s of %s was planned with --via %s, where %s does not apply", at.status.Run, at.status.Cluster, via, flag)
 	}
 
-	value := o.value
-	if !o.amount.IsZero() {
-		value = o.amount.String()
+	var messages []string
+	if o.value != "" {
+		message, err := o.checkMaxAway(ctx, at)
+		if err != nil {
+			return "", err
+		}
+		messages = append(messages, message)
+	}
+	if o.soak != nil {
+		messages = append(messages, describeNewSoak(*o.soak))
 	}
 
-	groups, err := at.workerGroups(ctx)
+	err = at.updateControl(ctx, func(c *runstate.Control) {
+		if o.value != "" {
+			c.MaxAway = &runstate.MaxAwayRequest{Value: o.value, Request: w}
+		}
+		if o.soak != nil {
+			c.Soak = &runstate.SoakRequest{Seconds: int(o.soak.Seconds()), Request: w}
+		}
+	})
+
+	return strings.Join(messages, "; "), err
+}
+
+func describeNewSoak(soak time.Duration) string {
+	if soak == 0 {
+		return "--soak is now 0: no workload waits for a soak any more"
+	}
+	return fmt.Sprintf("--soak is now %s: half of each workload stays until its first pod has run on a new worker for %s", plan.FormatSoak(soak), humanize.Duration(soak))
+}
+
+// checkMaxAway returns what the new limit means, or refuses it.
+func (o *limitOptions) checkMaxAway(ctx context.Context, at runState) (message string, err error) {
+	p, err := at.problemWithCurrentLimits(ctx)
 	if err != nil {
 		return "", err
 	}
 
-	workers, away := 0, limit.Resolve(o.amount, groups).MostAway()
-	for _, g := range groups {
-		workers += g.Size
+	workers := p.SizeOf(cluster.RoleNode)
+	away := min(p.WithMaxAway(o.amount).MaxWorkersAway(), workers)
+	message = fmt.Sprintf("--max-away is now %s: up to %d of %d workers at a time, by the group sizes in the plan", o.value, away, workers)
+
+	share := at.status.Control.Fleet
+	if share == nil || away <= share.Workers {
+		return message, nil
 	}
 
-	away = min(away, workers)
-	var warning string
-	if share := at.status.Control.Fleet; share != nil && away > share.Workers {
-		counted := fmt.Sprintf("fleet %s counts %s of %s against its --max-nodes-away", console.Cell(share.ID), console.Count(share.Workers, "worker", "workers"), at.status.Cluster)
-		if !o.force {
-			return "", console.Refusef("%s, and --max-away %s is %d; add --force to exceed the fleet's limit", counted, value, away)
-		}
-		warning = "; warning: " + counted + ", and may now exceed it"
+	counted := fmt.Sprintf("fleet %s counts %s of %s against its --max-nodes-away", console.Cell(share.ID), console.Count(share.Workers, "worker", "workers"), at.status.Cluster)
+	if !o.force {
+		return "", console.Refusef("%s, and --max-away %s is %d; add --force to exceed the fleet's limit", counted, o.value, away)
 	}
 
-	err = at.updateControl(ctx, func(c *runstate.Control) { c.MaxAway = &runstate.MaxAwayRequest{Value: value, Request: w} })
-	return fmt.Sprintf("--max-away is now %s: up to %d of %d workers at a time, by the group sizes in the plan%s", value, away, workers, warning), err
+	return message + "; warning: " + counted + ", and may now exceed it", nil
 }
 
-// workerGroups returns the instance groups of workers with the sizes that the plan saw, and the current spec's limits.
-func (at runState) workerGroups(ctx context.Context) ([]limit.Group, error) {
-	p := at.record.Plan.Problem
+// problemWithCurrentLimits returns the plan's problem with the limits of the current spec. As in a run, a group's successors are launched
+// together only if the plan has said so.
+func (at runState) problemWithCurrentLimits(ctx context.Context) (plan.Problem, error) {
+	p := at.record.Plan.Problem.ReplacedByMuster()
 	stored, err := store.Read(ctx, at.store, p.Cluster)
 	if err != nil {
-		return nil, err
+		return p, err
 	}
 
 	spec, err := stored.Parse()
 	if err != nil {
-		return nil, err
+		return p, err
 	}
 
 	policies, err := limit.Policies(spec)
 	if err != nil {
-		return nil, console.Usagef("%s: %w", p.Cluster, err)
+		return p, console.Usagef("%s: %w", p.Cluster, err)
 	}
 
-	var groups []limit.Group
-	for _, g := range p.Groups {
-		if g.Role == cluster.RoleNode {
-			groups = append(groups, limit.Group{Name: g.Name, Size: g.Size(), Spec: policies[g.Name].Budget(g.Size(), p.Cloud == cluster.AWS)})
-		}
+	p.Groups = slices.Clone(p.Groups)
+	for i, g := range p.Groups {
+		budget := policies[g.Name].Budget(g.Size(), p.Cloud == cluster.AWS)
+		budget.Together = budget.Together && g.RollingUpdate.Together
+		p.Groups[i].RollingUpdate = budget
 	}
 
-	return groups, nil
+	return p, nil
 }

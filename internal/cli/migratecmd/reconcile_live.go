@@ -36,7 +36,7 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 
 	view := live.New(live.Config{
 		Out: out, In: in, Plan: cfg.Plan, Stages: stages, Journal: r.Journal(),
-		OperatorApplies: o.flags.OperatorApplies(cfg.Plan.Problem.Via), Verbose: o.verbose, Keys: runKeys(cfg),
+		OperatorApplies: o.flags.OperatorApplies(cfg.Plan.Problem.Via), Verbose: o.verbose, Keys: runKeys(cfg), EndSoak: o.commands().EndSoak(),
 	})
 	if question.CanAsk(s) {
 		login := awslogin.FromContext(ctx)
@@ -134,8 +134,9 @@ func atTheKeyboard(by string) runstate.Request {
 
 const interruptQuestion = "kOps is updating the cluster. If you interrupt it, new nodes may be unable to join until you continue or roll back. Interrupt?"
 
-// runKeys returns the keyboard shortcuts of a running migration, which do the same as the commands pause, resume and
-// approve.
+const soakQuestion = "Without the soak, an application that crashes later on a new worker can lose all its pods. End the soak for all workloads?"
+
+// runKeys returns the keyboard shortcuts of a running migration, which do the same as the commands pause, resume, approve and limit.
 func runKeys(cfg reconcile.Config) []live.Key {
 	id := runstate.RunID(cfg.Plan)
 	name := cfg.Plan.Problem.Cluster
@@ -178,6 +179,10 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			}
 
 			return "approved step " + step, nil
+		}},
+		{Rune: 's', Label: "end the soak", SoakOnly: true, Ask: soakQuestion, Do: func(ctx context.Context) (string, error) {
+			request := runstate.SoakRequest{Request: atTheKeyboard(cfg.Owner)}
+			return "ended the soak", runstate.UpdateControl(ctx, cfg.Store, name, id, func(c *runstate.Control) { c.Soak = &request })
 		}},
 		{Rune: 'q', Label: "interrupt", AskDuringUpdate: interruptQuestion, Do: func(context.Context) (string, error) {
 			self, err := os.FindProcess(os.Getpid())

@@ -12,10 +12,12 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/runner"
 )
 
@@ -51,7 +53,11 @@ func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, r ope
 	if err == nil {
 		err = addSpecDiffs(ctx, &p.Preview, cfg)
 	}
-	return dryRun{Preview: p, cfg: cfg, shadow: o.shadow, verbose: o.verbose, hasDryRunFlag: o.dryRun, wouldAsk: o.short && question.CanAsk(s)}, err
+
+	d := dryRun{Preview: p, cfg: cfg, shadow: o.shadow, verbose: o.verbose, hasDryRunFlag: o.dryRun, wouldAsk: o.short && question.CanAsk(s)}
+	d.operatorApplies = o.flags.OperatorApplies(cfg.Plan.Problem.Via)
+
+	return d, err
 }
 
 // dryRun is a preview with what is needed to print it.
@@ -62,6 +68,8 @@ type dryRun struct {
 	hasDryRunFlag   bool
 	// wouldAsk means that the command asks the operator unless it has --dry-run or --yes.
 	wouldAsk bool
+	// operatorApplies means that the operator replaces the nodes.
+	operatorApplies bool
 }
 
 // dryRunJSON is what a dry run prints as JSON.
@@ -132,6 +140,10 @@ func (d dryRun) printRollbackCaveats(w io.Writer) {
 		fmt.Fprintln(w, "It also replaces nodes that were never migrated if the restored launch templates differ from theirs, such as in the image.")
 	}
 
+	if n := min(d.ExtraInstances, d.Headline(d.cfg.Plan).Replaced.Workers); n > 0 {
+		fmt.Fprintf(w, "It launches no successor for %s, whose pods return to old workers that still run.\n", humanize.Count(n, "worker"))
+	}
+
 	for _, what := range d.cfg.Plan.LeftBehind(d.cfg.To) {
 		fmt.Fprintf(w, "It does not remove %s.\n", what)
 	}
@@ -145,12 +157,34 @@ func (d dryRun) printOpeningSummary(w io.Writer) {
 		d.printRollbackCaveats(w)
 	case journal.Abort:
 		fmt.Fprintf(w, "Dry run. %s: abort, %s to remove. Other steps are not undone.\n", d.Cluster, humanize.Count(h.Steps, "temporary change"))
+		printUnlessEmpty(w, runstate.DescribeExtraAfterAbort(d.ExtraInstances))
 	default:
 		fmt.Fprintf(w, "Dry run. %s: %s.\n", d.Cluster, h)
 		if all := len(d.cfg.Plan.Steps); h.Steps < all {
 			fmt.Fprintf(w, "That is what is left of run %s: %d of %d steps are done. ", d.Run, all-h.Steps, all)
 		}
 		fmt.Fprintf(w, "Rollback is %s.\n", d.cfg.Plan.Headline().DescribeRollback())
+		printUnlessEmpty(w, d.describeExtraInstances())
+	}
+}
+
+// describeExtraInstances returns the sentence about extra instances and the soak, with the limits that the operator has set since the plan
+// was made. It is empty unless Muster has yet to replace the workers.
+func (d dryRun) describeExtraInstances() string {
+	replacesWorkers := slices.ContainsFunc(d.Steps, func(s reconcile.PreviewStep) bool { return s.ID.ReplacesAll(cluster.RoleNode) })
+	if !replacesWorkers || d.operatorApplies {
+		return ""
+	}
+
+	p := d.cfg.Plan.Problem.ReplacedByMuster()
+	p.SetSoak(new(d.Control.SoakTime(p.Soak())))
+
+	return p.WithMaxAway(d.Control.Limit(p.Limit())).DescribeExtraInstances()
+}
+
+func printUnlessEmpty(w io.Writer, line string) {
+	if line != "" {
+		fmt.Fprintln(w, line)
 	}
 }
 

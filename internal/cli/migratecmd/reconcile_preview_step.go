@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 // Without -v a step lists no more than this many lines of one kind, and instances of one group.
@@ -80,7 +81,7 @@ func (d dryRun) stepTitle(s reconcile.PreviewStep) string {
 func (d dryRun) actionLines(s reconcile.PreviewStep) (lines []string) {
 	for _, a := range s.Actions {
 		listed := slices.Contains(s.Instances, journal.Machine{Group: a.Group, Name: a.Node})
-		isReplacement := a.Node != "" && s.ID.Replaces() != ""
+		isReplacement := a.Node != "" && s.ID.Replaces() != "" && !runstate.IsCanaryLaunch(a.ID)
 		givesReason := listed && d.Direction != journal.Forward
 
 		switch {

@@ -113,13 +113,15 @@ type statusOutput struct {
 	Stop      runstate.Stop       `json:"stop,omitzero"`
 	Rollback  *runstate.Rollback  `json:"rollback,omitempty"`
 	Account   runstate.Account    `json:"account,omitzero"`
+	// SoakEnds is set while the run waits for the soak.
+	SoakEnds time.Time `json:"soakEnds,omitzero"`
 }
 
 func (v statusView) toJSON() statusOutput {
 	st := v.at.status
 	out := statusOutput{Status: st, RunState: v.RunState, Direction: string(st.Pass.Direction), Steps: len(st.Pass.Steps), Done: st.Pass.Done, Stop: v.stop, Rollback: v.rollback}
 	out.WaitsForApproval, out.Approvals = st.IsAwaitingApproval(), st.Approvals()
-	out.Account = runstate.AccountOf(v.at.record.Entries)
+	out.Account, out.SoakEnds = runstate.AccountOf(v.at.record.Entries), v.soakEnd()
 
 	if next, ok := st.Next(); ok {
 		out.Next = &next
@@ -240,6 +242,10 @@ func (v statusView) addCurrentStepRows(rows *runstate.Rows) {
 
 	rows.Add("Working on", v.openActions()...)
 	add("Nodes", v.rollProgress())
+	if end := v.soakEnd(); !end.IsZero() {
+		rows.Add("Soak", v.describeSoak(end), "to end it now: "+v.at.hints.EndSoak().String())
+	}
+	add("Instances", v.describeExtraInstances())
 	add("Downtime", v.at.record.Plan.DowntimeOf(next).Description)
 
 	if !v.stop.Urgent { // the check may not hold any more
@@ -298,9 +304,7 @@ func (v statusView) addRequests(rows *runstate.Rows) {
 			"withdraw with: "+v.at.hints.Approve(a.Step).Add("--withdraw").String())
 	}
 
-	if c := st.Control.MaxAway; c != nil {
-		rows.Add("Limit", console.Cell(fmt.Sprintf("--max-away %s, set %s", c.Value, c.Request)))
-	}
+	rows.Add("Limit", lists.Map(st.Control.Limits(), func(c runstate.LimitChange) string { return console.Cell(c.String()) })...)
 }
 
 func (v statusView) addSuggestedCommandRows(rows *runstate.Rows) {

@@ -26,7 +26,7 @@ func (p Problem) Limit() limit.Amount {
 }
 
 // SetLimit records --max-away and the rollingUpdate of the problem's worker groups.
-func (p *Problem) SetLimit(c *cluster.Cluster, maxAway limit.Amount) {
+func (p *Problem) SetLimit(c *cluster.Cluster, o Options) {
 	policies := make(map[string]limit.Policy, len(c.Groups))
 	for _, g := range c.GroupsOf(cluster.RoleNode) {
 		var err error
@@ -37,9 +37,17 @@ func (p *Problem) SetLimit(c *cluster.Cluster, maxAway limit.Amount) {
 	for i, g := range p.Groups {
 		if g.Role == cluster.RoleNode {
 			p.Groups[i].RollingUpdate = policies[g.Name].Budget(g.Size(), p.Cloud == cluster.AWS)
+			p.Groups[i].RollingUpdate.Together = p.Groups[i].RollingUpdate.Together && !o.KeepsKopsLimit
 		}
 	}
+
+	p.setMaxAway(o.MaxAway)
+}
+
+func (p *Problem) setMaxAway(maxAway limit.Amount) {
 	p.MaxAway, p.MaxAwayBySpec = limit.Resolve(maxAway, p.workerGroupSizesAndBudgets()).MostAway(), maxAway.IsZero()
+
+	p.MaxAwayPercent = 0
 	if maxAway.Percent {
 		p.MaxAwayPercent = maxAway.N
 	}
@@ -107,7 +115,13 @@ func (p *Problem) limits() limit.Limits {
 }
 
 // MaxWorkersAway returns how many workers are replaced at once at most, if the groups keep their sizes.
-func (p Problem) MaxWorkersAway() int { return p.limits().MostAway() }
+func (p Problem) MaxWorkersAway() int {
+	most := p.limits().MostAway()
+	if p.LaunchesAnyTogether() {
+		return min(most, p.workerCount()) // an empty group has a budget too
+	}
+	return most
+}
 
 // describePace says how many workers are replaced at once, for a step's title: "up to 3 at a time".
 func (p *Problem) describePace() string {
@@ -131,6 +145,8 @@ func (p *Problem) DescribeLimit() string {
 	case byMuster:
 		most = "Muster replaces " + most + " across all instance groups, "
 		switch {
+		case p.LaunchesAnyTogether():
+			return p.describeLaunchingTogether()
 		case maxAway.IsZero():
 			return most + "by the spec's rollingUpdate; --max-away overrides it"
 		case maxAway.Percent:
@@ -149,7 +165,12 @@ func (p *Problem) describeLimitWithTerraform() string {
 	if p.Cloud != cluster.AWS {
 		return "--max-away does not apply"
 	}
-	return fmt.Sprintf("with reconcile --terraform, Muster replaces %d at a time across all instance groups", limit.Resolve(p.Limit(), p.workerGroupSizesAndBudgets()).MostAway())
+
+	byMuster := p.ReplacedByMuster()
+	if byMuster.LaunchesAnyTogether() {
+		return "with reconcile --terraform, " + byMuster.describeLaunchingTogether()
+	}
+	return fmt.Sprintf("with reconcile --terraform, Muster replaces %d at a time across all instance groups", byMuster.MaxWorkersAway())
 }
 
 // minutesPerControlPlaneNode is the planning figure for draining, replacing and verifying one control-plane node.

@@ -44,8 +44,10 @@ func (f File) SameOptions(now File) bool {
 	a, b := f.Problem, now.Problem
 	// A stored plan may have --max-away 1 for the default.
 	bothDefault := f.Model == firstModel && a.MaxAway == 1 && b.MaxAwayBySpec
+	isSameSoak := (a.SoakSeconds == nil) == (b.SoakSeconds == nil) && (a.SoakSeconds == nil || a.Soak() == b.Soak())
+
 	return a.To == b.To && a.Via == b.Via && a.Endpoints == b.Endpoints && a.NoTemporaryChanges == b.NoTemporaryChanges && a.CreateBalancer == b.CreateBalancer &&
-		(bothDefault || a.Limit() == b.Limit())
+		(bothDefault || a.Limit() == b.Limit()) && isSameSoak
 }
 
 // normalizeManifest returns a manifest's cluster and groups as sorted JSON, or the manifest itself if it cannot be

@@ -20,6 +20,8 @@ type Options struct {
 	CreateBalancer     bool // implied where the spec has a load balancer
 	// MaxAway limits the workers that are away at once in all groups together. Default: the spec's rollingUpdate.
 	MaxAway limit.Amount
+	// KeepsKopsLimit gives a group whose spec sets no limit the default of kOps, in place of launching its successors together.
+	KeepsKopsLimit bool
 	// Soak is how long the first pod of a workload runs on a new worker before most others follow. Default: [limit.DefaultSoak].
 	Soak *time.Duration
 	// KopsVersion is that of the binary that migrates. Default: the patch that Muster advises.

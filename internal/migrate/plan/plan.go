@@ -188,7 +188,7 @@ func (p *Problem) describeStep(i int, t Step, w walkResult) Planned {
 
 // countCanaries moves the canaries from the cost of roll-workers, where the search counts them, to the step that replaces them.
 func (p *Problem) countCanaries(steps []Planned) {
-	groups := len(slices.DeleteFunc(p.GroupsWithRole(cluster.RoleNode), func(g Group) bool { return g.Size() == 0 }))
+	_, groups := p.countWorkerGroups() // where the successors are launched together, the canary replaces nothing
 	var canary *Cost
 	for i := range steps {
 		switch cost := &steps[i].Cost; {
@@ -363,6 +363,9 @@ func (p *Problem) validate() error {
 	}
 	if p.MaxAway < 0 || p.MaxAwayPercent < 0 || p.MaxAwayPercent > 100 {
 		errs = append(errs, fmt.Errorf("plan: --max-away %d or %d%%; want 1 or more, and at most 100%%", p.MaxAway, p.MaxAwayPercent))
+	}
+	if soak := p.SoakSeconds; soak != nil && (*soak < 0 || *soak > int(MaxSoak.Seconds())) {
+		errs = append(errs, fmt.Errorf("plan: --soak of %d seconds; want 0 to %s", *soak, FormatSoak(MaxSoak)))
 	}
 	for _, g := range p.Groups {
 		for class, n := range g.Live {

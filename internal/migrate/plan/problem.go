@@ -200,7 +200,7 @@ func (p Problem) ReplanCommand(t shell.Target) shell.Line {
 		command = command.Flag("--max-away", maxAway.String())
 	}
 	if soak := p.chosenSoak(); soak != nil {
-		command = command.Flag("--soak", soak.String())
+		command = command.Flag("--soak", FormatSoak(*soak))
 	}
 	return command.Add("-o plan.yaml")
 }

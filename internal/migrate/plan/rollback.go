@@ -117,6 +117,7 @@ func (p *Problem) forRollback(t Step) Step {
 	switch {
 	case t.ID.ReplacesAll(cluster.RoleNode):
 		t.Title = "replace the migrated workers, " + p.describePace()
+		t.how = p.replaceWorkersOnAWS()
 		t.Why = KeptNodes
 	case t.ID.ReplacesAll(cluster.RoleControlPlane):
 		t.Title = "replace the migrated control-plane nodes, one at a time"

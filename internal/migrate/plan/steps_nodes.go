@@ -50,10 +50,11 @@ func (p *Problem) updateWorkersSkipIAMStep() Step {
 func (p *Problem) replaceCanaryWorkersStep() Step {
 	minutes, _ := p.rollMinutes(allClasses)
 	waits, _ := p.splitTrafficWaits(p.countBatches(allClasses))
+	title, why := p.describeCanaries()
 	return Step{
 		ID:    StepCanary,
-		Title: "replace one worker per instance group",
-		Why:   "these canaries show whether new workers join, before the other workers are replaced" + p.describeAddonRollout(Kops) + describeTrafficWaits(waits),
+		Title: title,
+		Why:   why + p.describeAddonRollout(Kops) + describeTrafficWaits(waits),
 		Cost:  Cost{Minutes: minutes},
 		phases: []transition{{
 			text: replaceWorkers().text,
@@ -65,7 +66,7 @@ func (p *Problem) replaceCanaryWorkersStep() Step {
 			},
 		}},
 
-		how:       p.replaceWorkersOnAWS(),
+		how:       p.launchCanariesOnAWS(),
 		terraform: func(w Workspace) shell.Script { return p.nodeReplacementScript(w, StepCanary) },
 	}
 }
@@ -89,15 +90,16 @@ func (p *Problem) describeAddonRollout(via Executor) string {
 func (p *Problem) rollWorkersStep() Step {
 	_, minutes := p.rollMinutes(allClasses)
 	_, waits := p.splitTrafficWaits(p.countBatches(allClasses))
+	title, why := p.describeWorkerRoll()
 	return Step{
 		ID:            StepRollWorkers,
-		Title:         "replace the other workers, " + p.describePace(),
-		Why:           "a worker keeps its old configuration until it is replaced" + describeTrafficWaits(waits),
+		Title:         title,
+		Why:           why + describeTrafficWaits(waits),
 		Cost:          Cost{Replaced: p.workerCount(), Risk: 1, Minutes: minutes},
 		preconditions: []condition{controlPlaneUp, canariesJoined},
 		phases:        []transition{replaceWorkers()},
 
-		how:       p.replaceWorkersOnAWS(),
+		how:       p.launchWorkersOnAWS(),
 		terraform: func(w Workspace) shell.Script { return p.nodeReplacementScript(w, StepRollWorkers) },
 	}
 }

@@ -188,6 +188,7 @@ func Diff(a, b Plan) (lines []string) {
 	of("endpoints", a.Problem.Endpoints, b.Problem.Endpoints)
 	of("temporary changes", !a.Problem.NoTemporaryChanges, !b.Problem.NoTemporaryChanges)
 	of("workers replaced at once", a.Problem.MaxWorkersAway(), b.Problem.MaxWorkersAway())
+	of("soak", FormatSoak(a.Problem.Soak()), FormatSoak(b.Problem.Soak()))
 	of("refused", a.Refused != nil, b.Refused != nil)
 	of("replacements per worker", a.Replaced.MaxPerWorker, b.Replaced.MaxPerWorker)
 	of("nodes replaced", a.Replaced.Total, b.Replaced.Total)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
@@ -46,7 +45,7 @@ func (d *driver) cleanUpOpenActions(ctx context.Context) (cleaned bool, err erro
 		if i < 0 || actions[i].Abort == nil {
 			continue
 		}
-		if err := d.abandonAction(ctx, s, actions[i], actions[i].Abort, cleanupTimeout); err != nil {
+		if err := d.abandonAction(ctx, s, actions[i], actions[i].Abort, nil); err != nil {
 			return cleaned, err
 		}
 		cleaned = true
@@ -54,15 +53,20 @@ func (d *driver) cleanUpOpenActions(ctx context.Context) (cleaned bool, err erro
 
 	// A roll is cleaned up even if it is not open: a journal may have only its replacements.
 	if i := slices.IndexFunc(actions, func(a Action) bool { return a.Roll != nil }); i >= 0 {
-		roller, _ := d.newRoller(s, actions[i], &outputLog{progress: d.Progress})
-		return true, d.abandonAction(ctx, s, actions[i], roller.CleanUp, RollCleanupTimeout)
+		roller, sup := d.newRoller(s, actions[i], &outputLog{progress: d.Progress})
+		return true, d.abandonAction(ctx, s, actions[i], roller.CleanUp, sup)
 	}
 
 	return cleaned, nil
 }
 
-// abandonAction cleans up after an unfinished action, and journals that.
-func (d *driver) abandonAction(ctx context.Context, s plan.Planned, a Action, cleanUp func(context.Context) (string, error), timeout time.Duration) error {
+// abandonAction cleans up after an unfinished action, and journals that. sup is nil unless the action is a roll.
+func (d *driver) abandonAction(ctx context.Context, s plan.Planned, a Action, cleanUp func(context.Context) (string, error), sup *supervisor) error {
+	timeout := cleanupTimeout
+	if sup != nil {
+		timeout = RollCleanupTimeout
+	}
+
 	d.acted = true
 	d.Progress.Note("cleaning up after an unfinished action: " + a.What)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -73,8 +77,12 @@ func (d *driver) abandonAction(ctx context.Context, s plan.Planned, a Action, cl
 		return fmt.Errorf("clean up after %s: %w", a.What, err)
 	}
 
-	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: runstate.EndedStopped}
-	return d.appendEntry(e, journal.OutcomeDetail{Error: "left unfinished because of a rollback or an abort", Evidence: evidence})
+	out := journal.OutcomeDetail{Error: "left unfinished because of a rollback or an abort", Evidence: evidence}
+	if sup != nil {
+		out.Cleanup = sup.cleanup
+	}
+
+	return d.appendEntry(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: runstate.EndedStopped}, out)
 }
 
 // halfDoneActions returns a step's remaining and unverified actions. It fails only if an open action concerns a node:

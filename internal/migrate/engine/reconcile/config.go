@@ -146,6 +146,8 @@ type Result struct {
 	Stop runstate.Stop `json:"stop,omitzero"`
 	// CanRollBack reports whether a migration that is unfinished can be rolled back.
 	CanRollBack bool `json:"canRollBack,omitempty"`
+	// ExtraInstances is how many old workers still run beside their successors.
+	ExtraInstances int `json:"extraInstances,omitempty"`
 	// Outage is set if the API was down when the run ended.
 	Outage *journal.Outage `json:"outage,omitempty"`
 	// Workloads is set at the end of a migration or a rollback.

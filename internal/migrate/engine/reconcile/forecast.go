@@ -7,6 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 // forecast works out which instances the remaining steps replace. An executor knows only which are outdated now, and most
@@ -45,6 +46,14 @@ func (f *forecast) nextReplacements(pl plan.Plan, s plan.Planned, running []jour
 	if f.updated[role] && running != nil && replacesAll(pl, role) {
 		instances = slices.DeleteFunc(slices.Clone(running), func(m journal.Machine) bool { return !pl.Problem.HasGroup(m.Group, role) })
 		known = !f.rolled[role] // a second replacement is of instances that the first one launches
+	}
+
+	// A canary that is only launched leaves the old instance to the next step.
+	if s.ID.IsCanary() {
+		instances = slices.DeleteFunc(instances, func(m journal.Machine) bool {
+			launches := func(a Action) bool { return a.Group == m.Group && runstate.IsCanaryLaunch(a.ID) }
+			return pl.Problem.OnlyLaunchesCanary(m.Group) || slices.ContainsFunc(actions, launches)
+		})
 	}
 
 	// The roll takes a group's canary by the lowest ID.

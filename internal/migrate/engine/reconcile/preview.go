@@ -26,6 +26,8 @@ type Preview struct {
 	Steps []PreviewStep `json:"steps"`
 	// Control holds the operators' requests, which a run applies before anything else.
 	Control runstate.Control `json:"control"`
+	// ExtraInstances is how many old workers run beside their successors now.
+	ExtraInstances int `json:"extraInstances,omitempty"`
 	// Missing lists what the run needs before it can begin, one line each.
 	Missing []string `json:"lacks,omitempty"`
 	// Failing is what fails cluster validation before the migration has begun.
@@ -133,7 +135,7 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 		return Preview{}, err
 	}
 
-	p := Preview{Cluster: d.cluster, Run: d.id, Direction: d.Direction, Steps: []PreviewStep{}}
+	p := Preview{Cluster: d.cluster, ExtraInstances: d.pos.ExtraInstances(), Run: d.id, Direction: d.Direction, Steps: []PreviewStep{}}
 	if result, over := d.nothingLeft(); over {
 		p.Over = result.Why
 		return p, nil

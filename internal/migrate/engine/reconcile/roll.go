@@ -63,6 +63,11 @@ type supervisor struct {
 	givenUp map[string]bool
 	// left has the workloads as the cleanup has left them.
 	left []roll.Absence
+	// soak is the roll's latest wait for the soak, and notedSoakEnd the end that the journal has.
+	soak         roll.Wait
+	notedSoakEnd time.Time
+	// notedLimits are the operator's changes that the journal has.
+	notedLimits []runstate.LimitChange
 }
 
 // newRoller creates the rolling update for an action, resumed from the journal, and the supervisor that journals it.
@@ -185,6 +190,12 @@ func (s *supervisor) replacementActionFor(r roll.Replacement) Action {
 func (s *supervisor) Controls(ctx context.Context) (roll.Controls, error) {
 	d := s.d
 	c, err := d.readControl(ctx)
+	if err == nil {
+		err = s.noteLimits(c)
+	}
+	if err == nil {
+		err = s.noteSoak()
+	}
 
 	p := d.Plan.Problem
 
@@ -201,7 +212,12 @@ func (s *supervisor) Log(line string) { s.output.log(line) }
 
 func (s *supervisor) Note(line string) { s.d.Progress.Note(line) }
 
-func (s *supervisor) Awaiting(w roll.Wait) { s.d.timekeeper.Awaiting(w) }
+func (s *supervisor) Awaiting(w roll.Wait) {
+	if w.IsSoak { // only the goroutine that calls Controls reports that
+		s.soak = w
+	}
+	s.d.timekeeper.Awaiting(w)
+}
 
 func (s *supervisor) ReturnedToService(detached []string) {
 	s.cleanup = &journal.Cleanup{Detached: detached}

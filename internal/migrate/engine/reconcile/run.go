@@ -355,7 +355,7 @@ func (d *driver) endRun(ctx context.Context, r Result, err error) (Result, error
 		}
 	}
 
-	r.Reached, r.Outage = d.pos.Reached, d.pos.Outage
+	r.Reached, r.Outage, r.ExtraInstances = d.pos.Reached, d.pos.Outage, d.pos.ExtraInstances()
 	if d.pos.IsPassDone() {
 		r.Workloads = runstate.WorkloadsOf(d.journal.Entries())
 		r.Account = runstate.AccountOf(d.journal.Entries())

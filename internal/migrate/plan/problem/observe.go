@@ -80,7 +80,7 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *
 	}
 	p.observeHosts(c, o, a)
 	p.addStepBlockers(c, o)
-	p.SetLimit(c, a.MaxAway)
+	p.SetLimit(c, a)
 	p.SetSoak(a.Soak)
 	p.TrafficWaits = countTrafficWaits(o.Groups, a)
 	p.setPatch(r, a)

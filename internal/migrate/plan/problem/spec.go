@@ -123,7 +123,7 @@ func FromSpec(c *cluster.Cluster, r kops.Release, a plan.Options) plan.Problem {
 	p.Starts = []plan.Start{{State: s, Assumes: []string{"the cluster matches its spec"}}}
 	p.observeHosts(c, nil, a)
 	p.addStepBlockers(c, nil)
-	p.SetLimit(c, a.MaxAway)
+	p.SetLimit(c, a)
 	p.SetSoak(a.Soak)
 	p.setPatch(r, a)
 	return *p.Problem

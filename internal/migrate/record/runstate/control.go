@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
@@ -68,10 +69,30 @@ type SoakRequest struct {
 
 // SoakTime returns the value of --soak that is in effect, given the plan's.
 func (c Control) SoakTime(planned time.Duration) time.Duration {
-	if c.Soak == nil {
+	if c.Soak == nil || c.Soak.Seconds < 0 || c.Soak.Seconds > int(plan.MaxSoak.Seconds()) {
 		return planned
 	}
 	return time.Duration(c.Soak.Seconds) * time.Second
+}
+
+// A LimitChange is a change of --max-away or --soak during a run.
+type LimitChange struct {
+	Flag, Value string
+	Request
+}
+
+func (c LimitChange) String() string { return fmt.Sprintf("%s %s, set %s", c.Flag, c.Value, c.Request) }
+
+// Limits returns the changes that are in effect.
+func (c Control) Limits() (all []LimitChange) {
+	if c.MaxAway != nil {
+		all = append(all, LimitChange{"--max-away", c.MaxAway.Value, c.MaxAway.Request})
+	}
+	if c.Soak != nil {
+		all = append(all, LimitChange{"--soak", plan.FormatSoak(time.Duration(c.Soak.Seconds) * time.Second), c.Soak.Request})
+	}
+
+	return all
 }
 
 // Request says who asked for something, when and why.

@@ -1,6 +1,8 @@
 package runstate
 
 import (
+	"slices"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
@@ -65,12 +67,33 @@ func (p *Position) nodesOf(f plan.File, role cluster.Role, observed []journal.Ma
 		}
 	}
 
+	if isEstimate && isUpdated && role == cluster.RoleNode {
+		nodes.Migrated += p.countUnlistedSuccessors()
+	}
+
 	// The control plane has a fixed size. A successor may not be launched yet, or be running beside its predecessor until the cleanup.
 	if isUpdated && role == cluster.RoleControlPlane {
 		nodes.Migrated = max(f.Problem.SizeOf(role)-len(nodes.Earlier), 0)
 	}
 
 	return nodes
+}
+
+// countUnlistedSuccessors corrects the estimate of the migrated workers. The successors of the workers that the current step has detached
+// are not among p.Nodes. Those of the workers that an earlier step has detached are, so their terminations stand for no further one.
+func (p *Position) countUnlistedSuccessors() (n int) {
+	for _, id := range p.detached {
+		if !slices.Contains(p.detachedBefore, id) {
+			n++
+		}
+	}
+	for _, id := range p.detachedBefore {
+		if p.Terminating[id] && p.BeforeUpdate[id] {
+			n--
+		}
+	}
+
+	return n
 }
 
 // countPlannedReplacements returns how many different nodes of a role a plan replaces up to a step.

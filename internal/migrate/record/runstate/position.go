@@ -55,6 +55,11 @@ type Position struct {
 	Temporary []plan.Planned
 	// Ended and Why are the last entry's result and reason, if it ended a run.
 	Ended, Why string
+
+	// detached has the IDs of the workers that run outside their groups; see [Position.ExtraInstances].
+	detached []string
+	// detachedBefore is what that was when p.Nodes were observed.
+	detachedBefore []string
 }
 
 // Replay computes a run's progress (current step, unfinished actions) from its plan and journal. It is pure, and the
@@ -72,6 +77,9 @@ func Replay(f plan.File, entries []journal.Entry) (Position, error) {
 // Apply updates the run's progress with one journal entry. It fails if the entry does not fit the plan f.
 func (p *Position) Apply(f plan.File, e journal.Entry) error {
 	if err := p.trackStates(f, e); err != nil {
+		return err
+	}
+	if err := p.trackDetached(f, e); err != nil {
 		return err
 	}
 	p.Ended, p.Why = "", ""
@@ -162,11 +170,14 @@ type OpenAction struct {
 // CanaryPrefix begins the ID of an action that launches the canary of a group, and leaves the old node to the next step.
 const CanaryPrefix = "successor/"
 
+// IsCanaryLaunch reports whether an action's ID has the [CanaryPrefix].
+func IsCanaryLaunch(id string) bool { return strings.HasPrefix(id, CanaryPrefix) }
+
 // OpenReplacements returns the open actions that replace a node, or have detached one for that.
 func (p *Position) OpenReplacements() (all []OpenAction) {
 	for _, e := range p.Open {
 		var i journal.IntentDetail
-		if e.Decode(&i) == nil && i.Node != "" && (i.Replaces > 0 || strings.HasPrefix(e.Action, CanaryPrefix)) {
+		if e.Decode(&i) == nil && i.Node != "" && (i.Replaces > 0 || IsCanaryLaunch(e.Action)) {
 			all = append(all, OpenAction{e.Action, i})
 		}
 	}
@@ -210,7 +221,7 @@ func (p *Position) applyBegun(f plan.File, e journal.Entry) error {
 		p.Facts = d.Facts
 	}
 	if d.Nodes != nil {
-		p.Nodes, p.LeftRunning = d.Nodes, nil
+		p.Nodes, p.LeftRunning, p.detachedBefore = d.Nodes, nil, p.detached
 	}
 	if d.Pass == 1 {
 		for _, m := range d.Nodes {
@@ -274,7 +285,7 @@ func (p *Position) finishStep(e journal.Entry) error {
 		delete(p.BeforeUpdate, id)
 	}
 	p.Begun, p.Open, p.Terminating, p.LeftRunning = false, nil, nil, nil
-	p.Completed = append(p.Completed, s.ID)
+	p.Completed, p.detachedBefore = append(p.Completed, s.ID), p.detached
 	p.Pass.Done++
 	p.endStatesOfStep(e.Step)
 	p.Temporary = slices.DeleteFunc(slices.Clone(p.Temporary), func(b plan.Planned) bool { return b.IsEndedBy(s.ID) })

@@ -27,6 +27,10 @@ const (
 	ResultGivenUp = "given-up"
 	// ResultStoppingPods is the result of a [journal.StoppingPods].
 	ResultStoppingPods = "stopping-pods"
+	// ResultSoak is the result of a [SoakNote].
+	ResultSoak = "soak"
+	// ResultLimit is the result of the note that a [LimitChange] has taken effect.
+	ResultLimit = "limit"
 	// ResultWorkloads is the result of a note whose detail is a [journal.Comparison].
 	ResultWorkloads = "workloads"
 )

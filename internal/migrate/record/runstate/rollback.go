@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
@@ -17,6 +18,8 @@ type Rollback struct {
 	IDs      []plan.StepID `json:"steps"`
 	Titles   []string      `json:"titles"`
 	Replaces NodeCount     `json:"replaces"`
+	// Returning is how many of those workers have a predecessor that still runs, and takes their place.
+	Returning int `json:"returning,omitempty"`
 	// MayReplaceMore means that it may also replace earlier nodes; see [plan.Problem.RollbackMayReplaceEarlierNodes].
 	MayReplaceMore bool          `json:"mayReplaceMore,omitempty"`
 	Downtime       plan.Downtime `json:"downtime,omitzero"`
@@ -42,6 +45,7 @@ func (p *Position) RollbackBy(f plan.File, steps []plan.Planned, observed []jour
 			r.MayReplaceMore = true
 		}
 	}
+	r.Returning = min(p.ExtraInstances(), r.Replaces.Workers)
 
 	return r
 }
@@ -96,7 +100,19 @@ func (r Rollback) Summary() string {
 	}
 
 	if r.Downtime.IsZero() {
-		return fmt.Sprintf("replaces %s, without API downtime", nodes)
+		return fmt.Sprintf("replaces %s, without API downtime%s", nodes, r.describeReturning())
 	}
-	return fmt.Sprintf("replaces %s, with about %d min of API downtime", nodes, r.Downtime.Minutes)
+	return fmt.Sprintf("replaces %s, with about %d min of API downtime%s", nodes, r.Downtime.Minutes, r.describeReturning())
+}
+
+// describeReturning continues the summary if old workers still run.
+func (r Rollback) describeReturning() string {
+	switch launches := r.Replaces.Workers - r.Returning; {
+	case r.Returning == 0:
+		return ""
+	case launches == 0:
+		return "; it launches no worker, since the pods return to old ones that still run"
+	default:
+		return "; it launches " + humanize.Count(launches, "worker") + ", since the other old ones still run"
+	}
 }

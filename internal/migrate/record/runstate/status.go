@@ -27,6 +27,8 @@ type Status struct {
 	Reached int `json:"reached"`
 	// Temporary has the IDs of the steps whose temporary changes may be in place.
 	Temporary []plan.StepID `json:"bridges"`
+	// ExtraInstances is [Position.ExtraInstances].
+	ExtraInstances int `json:"extraInstances,omitempty"`
 	// Lock names who holds the cluster's lock, or held it last.
 	Lock    lock.State `json:"lock"`
 	Control Control    `json:"control"`
@@ -53,7 +55,7 @@ func (r Record) Status(l lock.State) (Status, error) {
 	}
 	return Status{
 		Cluster: r.Plan.Problem.Cluster, Run: r.ID, Plan: r.Plan.ID, Pass: p.Pass, Over: p.FinalResult(), Ended: p.Ended, Why: p.Why,
-		Begun: p.Begun, Reached: p.Reached, Lock: l, Control: r.Control, outage: p.Outage,
+		Begun: p.Begun, Reached: p.Reached, Lock: l, Control: r.Control, outage: p.Outage, ExtraInstances: p.ExtraInstances(),
 		Temporary: lists.Map(p.Temporary, func(s plan.Planned) plan.StepID { return s.ID }),
 	}, nil
 }

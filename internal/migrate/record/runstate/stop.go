@@ -210,6 +210,15 @@ func (r Record) describeNodes(at Position) []string {
 	if len(detached)+len(unknown) > 0 {
 		sentences = append(sentences, "Do not repair that by hand. Continuing or rolling back repairs it.")
 	}
+
+	if extra := at.ExtraInstances(); extra > 0 {
+		until := " until you continue."
+		if at.Pass.Direction == journal.Forward && CanRollBack(r.Plan, at.Reached) {
+			until = " until you continue or roll back."
+		}
+		sentences = append(sentences, describeExtraInstances(extra, len(unknown) == 0)+until)
+	}
+
 	return sentences
 }
 

@@ -43,6 +43,9 @@ func details(f plan.File, s plan.Planned) (all []detail) {
 	}
 	if s.ID.ReplacesAll(cluster.RoleNode) {
 		add("limit", f.Problem.DescribeLimit())
+		if text := describeExtraInstances(f.Problem); text != "" {
+			add("meanwhile", text)
+		}
 	}
 	add("checks before", s.Gates...)
 	if replaces && f.Problem.MusterReplacesWorkers() {

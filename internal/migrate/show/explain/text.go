@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/show/tested"
@@ -26,6 +25,9 @@ func Plan(f plan.File) string {
 	}
 	h := f.Headline()
 	fmt.Fprintf(&b, "Plan %s for %s: %s.\n%s\n", f.ShortID(), p.Cluster, h, describeTerms(f))
+	if text := describeExtraInstances(p); text != "" && plan.ReplacesWorkers(f.Steps) {
+		fmt.Fprintln(&b, text)
+	}
 	if why := p.WhyManual(); why != "" {
 		writeSection(&b, "MANUAL PLAN", []string{why})
 	}
@@ -39,7 +41,7 @@ func Plan(f plan.File) string {
 		fmt.Fprintf(&b, "\n       %s\n", s.Why)
 	}
 	fmt.Fprintf(&b, "\n%s\n", describeProof(f))
-	if slices.ContainsFunc(f.Steps, func(s plan.Planned) bool { return s.ID.ReplacesAll(cluster.RoleNode) }) {
+	if plan.ReplacesWorkers(f.Steps) {
 		fmt.Fprintf(&b, "Replacements: %s; %s.\n", f.DescribeWorkerReplacements(), p.DescribeLimit())
 		if p.Via != plan.Lab && p.WhyManual() == "" {
 			fmt.Fprintf(&b, "%s.\n", ExtraPods)
@@ -56,6 +58,15 @@ func Plan(f plan.File) string {
 	writeSection(&b, "RISKS", f.Certificate.Risks)
 	writeSection(&b, "ASSUMPTIONS", assumptions(f))
 	return b.String()
+}
+
+// describeExtraInstances returns the sentence about extra instances and the soak; empty if Muster never replaces the plan's workers.
+func describeExtraInstances(p plan.Problem) string {
+	text := p.ReplacedByMuster().DescribeExtraInstances()
+	if text != "" && p.Via == plan.Terraform { // a plan does not know whether its run gets the flag
+		return "With --terraform: " + text
+	}
+	return text
 }
 
 // ExtraPods announces the pods that a run adds while it moves workloads. It lacks its final period, and fits one row of a list.

@@ -15,6 +15,10 @@ type Key struct {
 	Label string // one or two words, shown with the key
 	// ApprovalOnly is true for a key that is shown only while the run waits for approval.
 	ApprovalOnly bool
+	// SoakOnly is true for a key that is shown, and acts, only while the run waits for the soak.
+	SoakOnly bool
+	// Ask is a question that has to be answered with y before the key acts. Default none.
+	Ask string
 	// AskDuringUpdate is a question that has to be answered with y before the key acts during an update of kOps. Default none.
 	AskDuringUpdate string
 	// Do handles the key and returns a message to show. Its context has a deadline of 30 s.
@@ -75,7 +79,9 @@ func (m *model) pressKey(pressed rune) (k Key, acts bool) {
 	switch {
 	case m.unconfirmed != nil:
 		k, acts, m.unconfirmed = *m.unconfirmed, pressed == 'y', nil
-	case acts && k.AskDuringUpdate != "" && m.isUpdating():
+	case acts && k.SoakOnly && !m.isSoaking():
+		acts = false
+	case acts && k.Ask != "", acts && k.AskDuringUpdate != "" && m.isUpdating():
 		m.unconfirmed, acts = &k, false
 	}
 	if acts {

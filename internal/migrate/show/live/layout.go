@@ -99,6 +99,11 @@ func (m *model) waitRows(width int, now time.Time) (rows []row) {
 	for _, w := range waits[:min(len(waits), maxWaits)] {
 		waited, left := formatRoughly(now.Sub(w.Since)), formatRoughly(w.Until.Sub(now))
 		switch {
+		case w.IsSoak:
+			rows = append(rows, paragraph(width, "   ", plain, fmt.Sprintf("Waiting for %s more: %s.", left, w.What))...)
+			if len(m.keys) == 0 {
+				rows = append(rows, paragraph(width, "   ", plain, "To end the soak now: "+m.endSoak)...)
+			}
 		case w.Budget != "":
 			rows = append(rows, paragraph(width, " ! ", yellow, fmt.Sprintf("Blocked for %s by PodDisruptionBudget %s. Stops in %s.", waited, w.Budget, left))...)
 		case w.Until.IsZero():
@@ -119,6 +124,9 @@ func describeReplacements(all []reconcile.Action, width int) string {
 		return describeAction(all[0])
 	}
 	count := "replacing " + humanize.Count(len(all), "node")
+	if !slices.ContainsFunc(all, func(a reconcile.Action) bool { return a.Replaces > 0 }) {
+		count = "launching the successors of " + humanize.Count(len(all), "node")
+	}
 	text, names := count, []string(nil)
 	for _, a := range all {
 		names = append(names, a.Node)
@@ -161,11 +169,12 @@ func (m *model) probeRows(width int, now time.Time) []row {
 // keyRows renders the keys that are available and the result of the last one, or else the question that a key has raised.
 func (m *model) keyRows(width int) []row {
 	if m.unconfirmed != nil {
-		return paragraph(width, " ! ", yellow, m.unconfirmed.AskDuringUpdate+" Press y for yes, or any other key for no.")
+		return paragraph(width, " ! ", yellow, cmp.Or(m.unconfirmed.Ask, m.unconfirmed.AskDuringUpdate)+" Press y for yes, or any other key for no.")
 	}
 	var keys []span
 	for _, k := range m.keys {
-		if !k.ApprovalOnly || m.isAwaitingApproval() {
+		isHidden := k.ApprovalOnly && !m.isAwaitingApproval() || k.SoakOnly && !m.isSoaking()
+		if !isHidden {
 			keys = append(keys, span{fmt.Sprintf("%c %s", k.Rune, k.Label), faint})
 		}
 	}

@@ -33,6 +33,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/show/report"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Config configures the output of a View and its keys.
@@ -52,6 +53,8 @@ type Config struct {
 	OperatorApplies bool
 	// Keys are the keys to read; none are read if empty.
 	Keys []Key
+	// EndSoak is the command that ends the soak.
+	EndSoak shell.Line
 	// Verbose prints a permanent line for every gate, action and line of output.
 	Verbose bool
 }
@@ -66,6 +69,7 @@ type View struct {
 	screen    Screen
 	model     model
 	lastPlain time.Time // when figures were last printed
+	soakEnd   time.Time // as last printed
 	stopped   bool
 	lent      bool               // another program has the terminal
 	keyboard  *keyboard.Keyboard // nil unless keys are read
@@ -78,7 +82,7 @@ var (
 
 // New returns a terminal view of a migration's progress. It shows nothing before [View.Run].
 func New(cfg Config) *View {
-	v := &View{cfg: cfg, model: model{problem: cfg.Plan.Problem, operatorApplies: cfg.OperatorApplies, keys: cfg.Keys}}
+	v := &View{cfg: cfg, model: model{problem: cfg.Plan.Problem, operatorApplies: cfg.OperatorApplies, keys: cfg.Keys, endSoak: cfg.EndSoak.String()}}
 	v.screen.Out, v.screen.color, v.interactive = cfg.Out, wantsColor(), CanRedraw(cfg.Out)
 	for _, e := range cfg.Journal {
 		var measured struct{ Availability []probe.Availability }
@@ -265,7 +269,7 @@ func (v *View) Outcome(a reconcile.Action, problem string) {
 			what += ": " + problem
 		}
 		v.printStyled(color, "            not done: %s", what)
-	case a.Replaces > 0:
+	case isReplacement(a):
 		v.printStyled(green, "            %sdone: %s", v.timeOfDay(), describeAction(a))
 	}
 }
@@ -297,8 +301,22 @@ func (v *View) Note(text string) {
 // Warn prints a warning that is about no step.
 func (v *View) Warn(text string) { v.printStyled(yellow, "Warning: %s", text) }
 
-// Awaiting shows what the run waits for, and until when.
-func (v *View) Awaiting(w roll.Wait) { v.updateModelAndRedraw(func(m *model) { m.setWait(w) }) }
+// Awaiting shows what the run waits for, and until when. In non-interactive mode it prints a wait for the soak, once.
+func (v *View) Awaiting(w roll.Wait) {
+	isNews := false
+	v.updateModelAndRedraw(func(m *model) {
+		m.setWait(w)
+		isNews = reconcile.IsSoakNews(w, v.soakEnd)
+		if isNews {
+			v.soakEnd = w.Until
+		}
+	})
+
+	if isNews && !v.interactive {
+		v.printLine("            %s; then the run goes on", w.What)
+		v.printLine("            to end the soak now: %s", v.cfg.EndSoak)
+	}
+}
 
 // Estimated shows the time that the rest of the step will take.
 func (v *View) Estimated(left time.Duration) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
@@ -35,6 +36,8 @@ type model struct {
 	waits      []roll.Wait // oldest first
 	waiting    string      // what the run waits for the operator to do; empty if there is nothing
 
+	endSoak string // the command that ends the soak
+
 	paths      []probe.Availability
 	lastFailed time.Time // when a probe last failed
 
@@ -62,16 +65,16 @@ func (m *model) startPass(cfg Config, pass runstate.Pass, now time.Time) {
 }
 
 func (m *model) startStep(s plan.Planned, now time.Time) {
-	m.step, m.done, m.estimate = s, s.Number-1, estimate{now, plannedTime(s), s.Cost.Replaced}
+	m.step, m.done, m.estimate = s, s.Number-1, estimate{now, plannedTime(s), m.inTurn(s.Cost.Replaced)}
 	m.startAction(reconcile.Action{}, now)
 }
 
 // startAction shows an action in place of the one before. Only replacements overlap.
 func (m *model) startAction(a reconcile.Action, now time.Time) {
-	if a.Replaces == 0 || len(m.replacing) == 0 {
+	if !isReplacement(a) || len(m.replacing) == 0 {
 		m.action, m.lastOutput, m.kopsRuns, m.waiting, m.replacing = a, "", false, "", nil
 	}
-	if a.Replaces > 0 {
+	if isReplacement(a) {
 		m.replacing = append(m.replacing, a)
 	}
 	switch stage := m.currentStage(); {
@@ -81,9 +84,20 @@ func (m *model) startAction(a reconcile.Action, now time.Time) {
 		nodes := len(a.Roll.Expected)
 		stage.total = stage.replaced + nodes
 		if planned := m.step.Cost.Replaced; planned > 0 {
-			m.estimate = estimate{now, plannedTime(m.step) / time.Duration(planned) * time.Duration(nodes), nodes}
+			m.estimate = estimate{now, plannedTime(m.step) / time.Duration(planned) * time.Duration(nodes), m.inTurn(nodes)}
 		}
 	}
+}
+
+// isReplacement reports whether an action replaces a node, or launches a canary for that.
+func isReplacement(a reconcile.Action) bool { return a.Replaces > 0 || runstate.IsCanaryLaunch(a.ID) }
+
+// inTurn returns how many of the current step's replacements end one after the other. Workers that are launched together end together.
+func (m *model) inTurn(nodes int) int {
+	if m.step.ID.Replaces() == cluster.RoleNode && !m.operatorApplies && m.problem.ReplacedByMuster().LaunchesAnyTogether() {
+		return 1
+	}
+	return nodes
 }
 
 // currentStage returns the stage of the current step, or one that is not shown.
@@ -155,6 +169,10 @@ func sumProbeResults(all []probe.Availability) (sent, failed int, longestOutageM
 		longestOutageMs = max(longestOutageMs, a.Longest)
 	}
 	return sent, failed, longestOutageMs
+}
+
+func (m *model) isSoaking() bool {
+	return slices.ContainsFunc(m.waits, func(w roll.Wait) bool { return w.IsSoak })
 }
 
 func (m *model) isAwaitingApproval() bool {

@@ -72,6 +72,9 @@ type builder struct {
 
 	duringDowntime map[int][]probe.Availability // by index in m.Steps
 	downtimeEvents map[int][]string             // by the same index
+
+	// canaries are the nodes whose successors were launched as canaries. A later step replaces them.
+	canaries []string
 }
 
 type pathKey struct {
@@ -244,7 +247,10 @@ func (b *builder) addOutcome(e journal.Entry, d journal.OutcomeDetail) error {
 		s.Status = StepStopped
 		return nil
 	}
-	n := Node{Group: a.Group, Name: cmp.Or(a.Node, a.ID), Canary: a.Canary, Step: e.Step, At: e.Time}
+	if runstate.IsCanaryLaunch(a.ID) {
+		b.canaries = append(b.canaries, a.Node)
+	}
+	n := Node{Group: a.Group, Name: cmp.Or(a.Node, a.ID), Canary: a.Canary || slices.Contains(b.canaries, a.Node), Step: e.Step, At: e.Time}
 	before := func(o Node) bool { return o.Step == n.Step && o.Name == n.Name }
 	if a.Replaces > 0 && !slices.ContainsFunc(b.m.Replacements.Nodes, before) {
 		b.m.Replacements.Nodes = append(b.m.Replacements.Nodes, n)
@@ -306,7 +312,7 @@ func (b *builder) addCheckResult(e journal.Entry, d journal.GateDetail) error {
 	return err
 }
 
-// addNote adds a journal note to the report: an instance's termination to its action, any other as an operator command.
+// addNote adds a journal note to the report: an instance's termination or a soak to its action, any other as an operator command.
 func (b *builder) addNote(e journal.Entry, d journal.NoteDetail) error {
 	if e.Result == runstate.ResultAPIDown || e.Result == runstate.ResultAPIUp || e.Result == runstate.ResultClusterState {
 		return nil // see [journal.RunState.Outage] and [runstate.Stop]
@@ -328,7 +334,7 @@ func (b *builder) addNote(e journal.Entry, d journal.NoteDetail) error {
 			return nil
 		}
 	}
-	if d.Instance != "" && e.Action != "" {
+	if (d.Instance != "" || e.Result == runstate.ResultSoak) && e.Action != "" {
 		a, _, err := b.updateAction(e)
 		if err == nil {
 			a.Messages = append(a.Messages, d.What)
