@@ -112,6 +112,9 @@ func (r *Roll) Run(ctx context.Context) error {
 				return err
 			}
 		}
+		if d.soaks {
+			r.restDuringSoak(v.Soak)
+		}
 		if err := r.awaitNextObservation(ctx, v); err != nil {
 			return err
 		}

@@ -46,3 +46,13 @@ func (s Soak) describe() string {
 	}
 	return humanize.Count(s.Workloads, "workload") + " soak on the new workers until about " + s.Until.UTC().Format("15:04") + " UTC"
 }
+
+// soakInterval is the time between two observations while the roll waits only for the soak. It still notices a crash in time.
+const soakInterval = 10 * time.Second
+
+// restDuringSoak postpones the next observation, but not beyond the end of the soak.
+func (r *Roll) restDuringSoak(s Soak) {
+	if due := time.Now().Add(min(soakInterval, time.Until(s.Until))); due.After(r.due) {
+		r.due = due
+	}
+}
