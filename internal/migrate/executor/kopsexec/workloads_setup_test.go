@@ -267,6 +267,16 @@ func (m appMachines) Terminate(ctx context.Context, id string) error {
 	return m.cloudOperator.Terminate(ctx, id)
 }
 
+func (m appMachines) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) (bool, error)) error {
+	return m.cloudOperator.UndoSurge(ctx, group, old, remove, func(ctx context.Context, id string) (bool, error) {
+		mayTerminate, err := confirm(ctx, id)
+		if mayTerminate {
+			m.apps.Terminate(id)
+		}
+		return mayTerminate, err
+	})
+}
+
 // pass runs the migration or its rollback in a new process, with every step approved. change may be nil.
 func (a *appSetup) pass(direction journal.Direction, change func(*kopsexec.Config)) (reconcile.Result, *trace) {
 	a.t.Helper()

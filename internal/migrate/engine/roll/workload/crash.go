@@ -28,18 +28,24 @@ func (d *decider) mayReturn(m *move, s *observedPod) bool {
 
 // judgeCrashes adds to the wait for a successor what its crashes mean. If they are its own fault, the run stops at once, and the cleanup
 // puts the pod back. While another application is down, the pod may only lack that one. It is then put back without a stop.
+//
+// That needs an old node that is not cordoned. Without one, no further pod is taken down, and the next start of the pod decides.
 func (d *decider) judgeCrashes(e *entry, m *move, s *observedPod, w wait) wait {
 	mayLackAnother := d.othersAreDown(e) && !d.seen.stopping
 	if mayLackAnother {
 		m.RestartsBefore = s.restarts
 	}
 
+	isCrashing, hasHome := d.keepsCrashing(s, m.RestartsAtArrival), len(d.seen.homesOf(e)) > 0
+	hasCrashedUnexcused := !w.causedElsewhere && s.crashes >= m.RestartsBefore+2 // the first of those runs may have begun too early
+	d.awaitsCrashVerdict = d.awaitsCrashVerdict || isCrashing && !hasHome
+
 	switch {
-	case !mayLackAnother && d.keepsCrashing(s, m.RestartsBefore):
+	case !mayLackAnother && (d.keepsCrashing(s, m.RestartsBefore) || isCrashing && !hasHome && hasCrashedUnexcused):
 		w.trouble, w.causedElsewhere, w.isFinal = s.lastCrash, false, true
 		w.reason = "pod " + s.Name + " on node " + s.node + " " + s.lastCrash.text
 		d.out.hasLateCrash = d.out.hasLateCrash || s.lastRun >= longRun
-	case d.keepsCrashing(s, m.RestartsAtArrival) && !m.WasPutBack && !d.seen.stopping && len(d.seen.homesOf(e)) > 0:
+	case isCrashing && hasHome && !m.WasPutBack && !d.seen.stopping:
 		m.WasPutBack = true
 		d.out.crashing = append(d.out.crashing, s)
 	default:

@@ -103,6 +103,8 @@ type decider struct {
 	waits map[health.Ref][]judgedWait
 	// mustEnd has the nodes whose evicted pods wait for their termination, which no soak may delay.
 	mustEnd map[string]bool
+	// awaitsCrashVerdict is true while a pod keeps crashing, perhaps only because others are missing, and cannot be put back.
+	awaitsCrashVerdict bool
 	// counts caches [decider.count], and runningTrials counts the trials that may be pulling images.
 	counts        map[*entry]*podCount
 	runningTrials int

@@ -160,6 +160,11 @@ func (d *decider) evict(t *turn, m *move, p *observedPod, j judgement) {
 		return
 	}
 
+	if d.awaitsCrashVerdict && !d.seen.nodes[m.Node].isReplacedLater() {
+		d.hold(t.entry, m, wait{reason: "pod " + p.Name + " stays while another pod keeps crashing", paused: true, causedElsewhere: true})
+		return
+	}
+
 	namespace := d.namespaceTurn(p.Namespace)
 	c := d.caseOf(t, m, p, j)
 	reason, mayStop := MayStop(c)
