@@ -30,18 +30,18 @@ func (p *Problem) remainingCost(s State) (c Cost) {
 		c.Replaced += p.outdatedWorkers(t)
 		add(true, 1, 0)
 	}
-	add(s.WorkerTemplates != want, 3, 3)
+	add(s.WorkerTemplates != want, 3, 2)
 	add(s.TemporaryRecord, 1, 1)
-	add(s.anyRoleHasTemporaryIAMPolicy(), 1, 1)
-	add(s.DNSControllerProtected, 1, 1)
+	add(s.anyRoleHasTemporaryIAMPolicy(), 1, 0)
+	add(s.DNSControllerProtected, 1, 0)
 	counted := p.Via == Kops && s.WorkerTemplates != want // one update may do for both roles
-	add(p.To == cluster.Hybrid && s.ControlPlaneOldNodeup && !counted, 3, 3)
+	add(p.To == cluster.Hybrid && s.ControlPlaneOldNodeup && !counted, 3, 2)
 	add(s.ClassicLBExists && p.To != cluster.Gossip && !p.keepsClassic(s), 2, 1)
 	if p.To == cluster.None {
-		add(!s.SpecDNSNone, 1, 1)
-		add(!s.ControlPlaneTemplateNoGossip && !p.UpdatesAllRoles() && !counted, 3, 3)
+		add(!s.SpecDNSNone, 1, 0)
+		add(!s.ControlPlaneTemplateNoGossip && !p.UpdatesAllRoles() && !counted, 3, 2)
 		add(p.hasPortsToClose(s), 1, 1)
-		add(p.keepsVersions() && (s.OldTemplateVersionsExist || s.WorkerTemplates != want || !s.ControlPlaneTemplateNoGossip), 2, 2)
+		add(p.keepsVersions() && (s.OldTemplateVersionsExist || s.WorkerTemplates != want || !s.ControlPlaneTemplateNoGossip), 2, 1)
 		if n := int(s.ControlPlane.WithGossip()); n > 0 {
 			c.Replaced += n
 			add(true, 2, p.minutesPerControlPlaneNode()*n)

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -176,7 +177,7 @@ func (p *Problem) describeLimitWithTerraform() string {
 // minutesPerControlPlaneNode is the planning figure for draining, replacing and verifying one control-plane node.
 func (p *Problem) minutesPerControlPlaneNode() int {
 	if p.LaunchesSuccessorsEarly() {
-		return 5 // the drain passes while the successor boots, and both while the load balancer registers that
+		return 4 // the drain passes while the successor boots, and both while the load balancer registers that
 	}
 
 	minutes := 10 + p.healthCheckMinutes()
@@ -200,11 +201,41 @@ func (p *Problem) rollMinutes(old Classes) (canaries, rest int) {
 	first, others := p.countBatches(old)
 	firstWaits, otherWaits := p.splitTrafficWaits(first, others)
 	minutes := func(batches, waits int) int {
-		d := time.Duration(batches)*perBatch + time.Duration(waits)*limit.TrafficWait
-		return int(d.Round(time.Minute) / time.Minute)
+		return wholeMinutes(time.Duration(batches)*perBatch + time.Duration(waits)*limit.TrafficWait)
 	}
 
-	return minutes(first, firstWaits), minutes(others, otherWaits)
+	if !p.MusterReplacesWorkers() || first+others == 0 {
+		return minutes(first, firstWaits), minutes(others, otherWaits)
+	}
+
+	soak := wholeMinutes(p.timeForSoak())
+	if !p.launchesAllTogether() {
+		return minutes(first, firstWaits), minutes(others, otherWaits) + soak
+	}
+
+	// The canaries' old nodes are drained with the others.
+	return first * wholeMinutes(limit.Boot), minutes(max(others, 1), otherWaits) + soak + p.workerCount()/limit.WorkersPerMinute
+}
+
+func wholeMinutes(d time.Duration) int { return int(d.Round(time.Minute) / time.Minute) }
+
+func (p *Problem) launchesAllTogether() bool {
+	hasLimit := func(b limit.Budget) bool { return !b.Together }
+	return !slices.ContainsFunc(slices.Collect(maps.Values(p.limits().Groups)), hasLimit)
+}
+
+// timeForSoak returns what the soak adds to the replacement of the workers.
+func (p *Problem) timeForSoak() time.Duration {
+	switch soak := p.Soak(); {
+	case soak == 0:
+		return 0
+	case !p.launchesAllTogether():
+		return soak / 2 // the rest passes while workers are replaced
+	case p.workerCount() <= limit.PilotsFitOnCanary:
+		return max(soak-limit.Boot, 0) + limit.SecondHalf // it begins while the other successors boot
+	default:
+		return soak + limit.SecondHalf
+	}
 }
 
 // splitTrafficWaits returns how many of the canaries' batches, and of the others, wait for a load balancer. The last target moves late.

@@ -47,7 +47,7 @@ type condition struct {
 type Cost struct {
 	Replaced int `json:"replaced"` // nodes replaced
 	Risk     int `json:"risk"`     // weighted count of changes to the cloud or cluster that can go wrong
-	Minutes  int `json:"minutes"`  // planning figures, not measurements
+	Minutes  int `json:"minutes"`  // planning figures, not measurements; 0 for a step of seconds
 }
 
 func (c Cost) plus(d Cost) Cost {

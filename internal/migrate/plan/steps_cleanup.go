@@ -24,7 +24,7 @@ func (p *Problem) removeDNSControllerStep() Step {
 		ID:            StepRemoveDNSController,
 		Title:         title,
 		Why:           "no worker needs its gossip records; without gossip it crashes, and kops validate cluster fails",
-		Cost:          Cost{Risk: 1, Minutes: 1},
+		Cost:          Cost{Risk: 1},
 		preconditions: []condition{noGossipWorkers, controlPlaneTemplatesWithoutGossip},
 		phases: []transition{newPhase("dns-controller is deleted", func(_ *Problem, s *State) {
 			s.DNSControllerDeployed, s.DNSControllerPruning, s.DNSControllerProtected = false, false, false
@@ -88,7 +88,7 @@ func (p *Problem) deleteOldLaunchTemplateVersionsStep() Step {
 		Why:           "only a rollback needs the old versions, and their user data can contain credentials",
 		NeedsApproval: true,
 		Irreversible:  true,
-		Cost:          Cost{Risk: 2, Minutes: 2},
+		Cost:          Cost{Risk: 2, Minutes: 1},
 		preconditions: []condition{workersCurrent, controlPlaneUp, {"every control-plane node matches its current launch template", func(_ *Problem, s State) bool {
 			return s.ControlPlaneTemplateNoGossip && s.ControlPlane.WithGossip() == 0 || !s.ControlPlaneTemplateNoGossip && s.ControlPlane.WithoutGossip() == 0
 		}}},

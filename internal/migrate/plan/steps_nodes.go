@@ -25,7 +25,7 @@ func (p *Problem) updateWorkerTemplatesStep() Step {
 		ID:            StepUpdateWorkers,
 		Title:         "update the workers' launch templates",
 		Why:           why,
-		Cost:          Cost{Risk: risk, Minutes: 3},
+		Cost:          Cost{Risk: risk, Minutes: 2},
 		preconditions: []condition{specUnchanged, endpointsVerified, hasAPIAddress, controlPlaneLaunches},
 		phases:        append(p.sideEffects(), renderWorkerTemplates((*Problem).RenderedClass)),
 
@@ -117,7 +117,7 @@ func (p *Problem) updateControlPlaneTemplatesStep() Step {
 		ID:            StepUpdateControlPlane,
 		Title:         "update the control plane's launch templates",
 		Why:           "new control-plane nodes will not use gossip; no node is replaced",
-		Cost:          Cost{Risk: 3, Minutes: 3},
+		Cost:          Cost{Risk: 3, Minutes: 2},
 		preconditions: []condition{specUnchanged, verifiedUnlessNone},
 		phases:        p.controlPlaneUpdatePhases(),
 

@@ -17,7 +17,7 @@ func (p *Problem) setDNSTypeNoneStep() Step {
 		Title:         "set spec.topology.dns.type to None",
 		Why:           "changes only the spec, which has no effect until kOps applies it",
 		Undo:          StepUnsetNone,
-		Cost:          Cost{Risk: 1, Minutes: 1},
+		Cost:          Cost{Risk: 1},
 		preconditions: []condition{specUnchanged, acceptsNone},
 		phases:        []transition{newPhase("the spec has DNS mode None", func(_ *Problem, s *State) { s.SpecDNSNone = true })},
 

@@ -39,7 +39,7 @@ func (p *Problem) protectDNSControllerFromPruningStep() Step {
 		Why:       "kOps would delete it at the first update to None, while old nodes still need its gossip records",
 		Undo:      StepReleaseDNSController,
 		Temporary: true,
-		Cost:      Cost{Risk: 1, Minutes: 1},
+		Cost:      Cost{Risk: 1},
 		preconditions: []condition{{"dns-controller is deployed", func(_ *Problem, s State) bool {
 			return s.DNSControllerDeployed && (s.DNSControllerProtected || !s.DNSControllerPruning)
 		}}},
@@ -114,7 +114,7 @@ func (p *Problem) addTemporaryIAMPolicyStep() Step {
 		Why:       "the first update by kOps " + p.Release().String() + " removes IAM permissions that old nodes need to boot",
 		Undo:      StepRemovePolicy,
 		Temporary: true,
-		Cost:      Cost{Risk: 1, Minutes: 1},
+		Cost:      Cost{Risk: 1},
 		preconditions: []condition{{"nodes need IAM permissions that kOps removes",
 			func(p *Problem, s State) bool { return p.workersNeedPolicy(s) || s.ControlPlaneOldNodeup }}},
 		phases: []transition{
@@ -142,7 +142,7 @@ func (p *Problem) removeTemporaryIAMPolicyStep() Step {
 		Title: "remove the temporary IAM policy",
 		Why:   "no worker and no launch template needs it any more",
 		Undo:  StepAddPolicy,
-		Cost:  Cost{Risk: 1, Minutes: 1},
+		Cost:  Cost{Risk: 1},
 		preconditions: []condition{
 			{"no worker needs the policy", func(_ *Problem, s State) bool { return !s.hasGossipWorkers() || s.WorkersCanListInstances }},
 			{"no launch template of the control plane needs the policy", func(_ *Problem, s State) bool {

@@ -16,6 +16,16 @@ const (
 	Successors = 45 * time.Second
 	// TrafficWait is what a replacement adds if it has to wait until a load balancer uses a new target.
 	TrafficWait = 3 * time.Minute
+	// SecondHalf is what the pods that have stayed for the soak need afterwards.
+	SecondHalf = 2 * time.Minute
+)
+
+// The planning figures for a group whose successors are launched together.
+const (
+	// PilotsFitOnCanary is the number of workers up to which one pod of each workload has room on the canary.
+	PilotsFitOnCanary = 4
+	// WorkersPerMinute is how many workers add a minute, since their calls and their workloads' turns follow each other.
+	WorkersPerMinute = 50
 )
 
 // Progress is how far the replacement of one instance group has got.

@@ -80,7 +80,7 @@ func writeSteps(p *page.Page, f plan.File) {
 		for _, mark := range f.Labels(s) {
 			marks += " " + page.Tag(class, mark)
 		}
-		cost := humanize.Minutes(s.Cost.Minutes)
+		cost := humanize.Minutes(max(s.Cost.Minutes, 1))
 		if s.Cost.Replaced > 0 {
 			cost = humanize.Count(s.Cost.Replaced, "node") + ", " + cost
 		}

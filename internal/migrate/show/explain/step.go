@@ -55,7 +55,7 @@ func details(f plan.File, s plan.Planned) (all []detail) {
 	add("may happen", s.Meanwhile...)
 	add("afterwards", strings.Split(s.After, "; ")...)
 	add("checked", humanize.Count(s.States, "state"))
-	add("takes", fmt.Sprintf("about %s, %s replaced", humanize.Minutes(s.Cost.Minutes), humanize.Count(s.Cost.Replaced, "node")))
+	add("takes", fmt.Sprintf("about %s, %s replaced", humanize.Minutes(max(s.Cost.Minutes, 1)), humanize.Count(s.Cost.Replaced, "node")))
 	if d := f.DowntimeOf(s); !d.IsZero() {
 		add("API downtime", d.Description)
 	}
