@@ -8,7 +8,7 @@ package roll
 // For a control-plane instance, the rest of the control plane must be complete and available, so that etcd keeps its quorum. The only one
 // must have a successor that has booted. Packages handover and recovery terminate only instances that never worked.
 func (v *view) mayTerminate(g *groupView, i *instanceView) (reason string, ok bool) {
-	if v.isKeptForPods(i) {
+	if v.isKeptForPods(i) || v.isKeptForRollout(i) {
 		return "", false
 	}
 

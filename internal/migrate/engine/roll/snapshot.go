@@ -28,7 +28,7 @@ type Snapshot struct {
 	Absences []Absence
 	// Soak is about the workloads that have yet to prove themselves on new workers.
 	Soak Soak
-	// Rollouts are the critical DaemonSets that are replacing their pods.
+	// Rollouts are the critical DaemonSets that are replacing their pods, if that may hold the roll up.
 	Rollouts []Rollout
 }
 
@@ -111,6 +111,8 @@ type Node struct {
 	AwaitsTest bool
 	// Restarting is true if a [Rollout] that advances is restarting one of its pods, and the cluster reports no trouble with that pod.
 	Restarting bool
+	// StallsRollout is true if a [Rollout] has given a node from before the roll a pod that does not work.
+	StallsRollout bool
 	// Interrupted is true while a worker is about to end without the roll, as after a Spot Instance's interruption notice.
 	Interrupted bool
 	// Cordoned is true whoever cordoned it, and Draining if a roll has also begun to drain it.

@@ -83,7 +83,7 @@ func (v *view) nodeBlockers() []Failure {
 		}
 
 		for _, i := range v.relevantInstances(g) {
-			if i.status == failing || i.status == joining && !g.rolled {
+			if i.blocksRoll() || i.status == joining && !g.rolled {
 				failures = append(failures, v.whyUnavailable(i))
 			}
 		}
@@ -166,7 +166,7 @@ func (v *view) controlPlaneShortfalls() (failures []Failure) {
 func (v *view) overdueFailures() (failures []Failure) {
 	for _, g := range v.groups {
 		for _, i := range v.relevantInstances(g) {
-			if i.status == failing && i.isOverdue(v.Time, v.Options) {
+			if i.blocksRoll() && i.isOverdue(v.Time, v.Options) {
 				failures = append(failures, v.whyUnavailable(i))
 			}
 		}

@@ -114,7 +114,7 @@ func (r *roller) prepareAndRoll(ctx context.Context) error {
 	if err := keptedits.MakeAgain(r.sup.Recording(ctx), r.env, r.run.Step, r.run.Log); err != nil {
 		return err
 	}
-	if err := r.env.AwaitAddons(ctx, r.run.Step, r.run.Log); err != nil {
+	if err := r.awaitAddons(ctx); err != nil {
 		return err
 	}
 	if r.ControlPlane {
@@ -128,6 +128,14 @@ func (r *roller) prepareAndRoll(ctx context.Context) error {
 		return err
 	}
 	return r.cluster.removeSurplus(ctx) // an old worker may have ended without Muster
+}
+
+// awaitAddons waits until the add-ons are applied, and their rollouts are as far as the step needs them.
+func (r *roller) awaitAddons(ctx context.Context) error {
+	addons := r.env.Addons(r.run.Step)
+	addons.FirstNodesSuffice = r.run.Step.RollsBesideCNI()
+
+	return addons.Await(ctx, r.run.Log)
 }
 
 // CleanUp implements [reconcile.Roller]. It first gathers why new instances have not joined, since it may terminate them. It ends by

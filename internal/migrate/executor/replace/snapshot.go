@@ -29,11 +29,12 @@ type inventory struct {
 	nodes map[string]*corev1.Node
 	// owned holds the names of those Nodes.
 	owned map[string]bool
-	// podProblems holds the first failure of a critical pod that belongs to a node, by node.
-	podProblems map[string]string
-	// downPods are the DaemonSets' pods that are down, and restarting holds the nodes on which a rollout is the reason.
-	downPods   []downPod
-	restarting map[string]bool
+	// podProblems holds the failures of the critical pods that belong to a node, by node.
+	podProblems map[string][]string
+	// downPods are the DaemonSets' pods that are down. restarting holds the nodes on which a rollout is the reason, and stalling those on
+	// which its pod does not work.
+	downPods             []downPod
+	restarting, stalling map[string]bool
 	// interrupted holds the IDs of the workers that are about to end without Muster.
 	interrupted map[string]bool
 	// readyStaticPods holds the names of the ready pods in kube-system that are named after their node, as static pods are.
@@ -90,7 +91,8 @@ func (c *rollCluster) buildRollSnapshot(ctx context.Context, w step.Snapshot) (s
 func (c *rollCluster) matchNodes(w step.Snapshot, index step.NodeIndex) (*inventory, error) {
 	inv := &inventory{
 		Snapshot: w, nodes: map[string]*corev1.Node{}, owned: map[string]bool{}, interrupted: map[string]bool{},
-		podProblems: map[string]string{}, restarting: map[string]bool{}, readyStaticPods: map[string]bool{}, etcdProblems: map[string]string{},
+		podProblems: map[string][]string{}, restarting: map[string]bool{}, stalling: map[string]bool{},
+		readyStaticPods: map[string]bool{}, etcdProblems: map[string]string{},
 	}
 	for _, g := range w.Cloud.Groups {
 		for _, i := range g.Instances {
@@ -134,7 +136,7 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index st
 			inv.readyStaticPods[p.Name] = true
 		}
 		f, fails := podFailure(p)
-		inv.noteDownPod(p, fails)
+		inv.noteDownPod(p, f, fails)
 		switch {
 		case !fails || c.isIgnoredPod(p):
 		case awaitsControlPlane(p):
@@ -142,13 +144,16 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index st
 		case !health.BelongsToNode(p):
 			failures = append(failures, f)
 		case inv.owned[node]:
-			inv.podProblems[node] = cmp.Or(inv.podProblems[node], "has a "+f.Subject+" that "+f.Reason)
+			inv.podProblems[node] = append(inv.podProblems[node], describePodProblem(f))
 		case works[node]:
 			failures = append(failures, f)
 		} // any other is left over from a terminated instance
 	})
 	return failures, err
 }
+
+// describePodProblem continues a sentence that begins with the node of a failing pod.
+func describePodProblem(f roll.Failure) string { return "has a " + f.Subject + " that " + f.Reason }
 
 // podFailure is [health.PodFailure] with the cluster's own reason, if it gives one.
 func podFailure(p *corev1.Pod) (roll.Failure, bool) {
@@ -225,8 +230,8 @@ func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Poli
 		}
 		if n := inv.nodes[i.ID]; n != nil {
 			instance.Node = &roll.Node{
-				Name: n.Name, Problem: cmp.Or(health.NodeProblem(n), inv.podProblems[n.Name]),
-				Restarting: inv.restarting[n.Name], Interrupted: inv.interrupted[i.ID],
+				Name: n.Name, Problem: cmp.Or(health.NodeProblem(n), cmp.Or(inv.podProblems[n.Name]...)),
+				Restarting: inv.restarting[n.Name], StallsRollout: inv.stalling[n.Name], Interrupted: inv.interrupted[i.ID],
 				Cordoned: n.Spec.Unschedulable, Draining: drain.IsDraining(n), Tainted: drain.IsScheduled(n), Closed: drain.IsClosed(n),
 			}
 		}

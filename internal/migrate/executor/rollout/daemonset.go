@@ -25,6 +25,8 @@ type DaemonSet struct {
 	Updated, Desired int
 	// Advanced is when the rollout was first seen, or had last replaced a pod.
 	Advanced time.Time
+	// HasWorked is true once pods of the current template have been available on [plan.FirstCNINodes] nodes.
+	HasWorked bool
 }
 
 // IsAdvancing reports whether the rollout has replaced a pod within [Patience].
@@ -32,11 +34,14 @@ func (d DaemonSet) IsAdvancing() bool { return time.Since(d.Advanced) < Patience
 
 // Progress continues a sentence that begins with the DaemonSet's name.
 func (d DaemonSet) Progress() string {
-	count := humanize.Thousands(d.Updated) + " of " + humanize.Count(d.Desired, "pod") + " updated"
 	if d.IsAdvancing() {
-		return "is rolling out (" + count + ")"
+		return "is rolling out (" + d.describeCount() + ")"
 	}
-	return "has stalled in its rollout (" + count + ")"
+	return "has stalled in its rollout (" + d.describeCount() + ")"
+}
+
+func (d DaemonSet) describeCount() string {
+	return humanize.Thousands(d.Updated) + " of " + humanize.Count(d.Desired, "pod") + " updated"
 }
 
 // A Tracker follows the rollouts of critical DaemonSets from one observation to the next. The zero value is ready for use.
@@ -50,6 +55,7 @@ type tracked struct {
 	// fewestOld is the lowest number of old pods so far. The updated pods are no measure of progress: each new node adds one.
 	fewestOld int32
 	advanced  time.Time
+	hasWorked bool
 	isOver    bool
 }
 
@@ -100,8 +106,17 @@ func (t *Tracker) follow(set *appsv1.DaemonSet) (_ DaemonSet, isRolling bool) {
 		r.fewestOld, r.advanced = old, time.Now()
 	}
 
+	// The status does not say which pods are unavailable, so all count as updated ones.
+	isCurrent := status.ObservedGeneration == r.generation
+	if isCurrent && status.UpdatedNumberScheduled-status.NumberUnavailable >= plan.FirstCNINodes {
+		r.hasWorked = true
+	}
+
 	// The last pod gets its time to start. One that stays unavailable may be on a node that is down, which is for validation to judge.
-	d := DaemonSet{Ref: ref, Updated: int(status.UpdatedNumberScheduled), Desired: int(status.DesiredNumberScheduled), Advanced: r.advanced}
+	d := DaemonSet{
+		Ref: ref, Updated: int(status.UpdatedNumberScheduled), Desired: int(status.DesiredNumberScheduled),
+		Advanced: r.advanced, HasWorked: isCurrent && r.hasWorked,
+	}
 	if old <= 0 && (status.NumberUnavailable == 0 || !d.IsAdvancing()) {
 		r.isOver = true
 	}

@@ -40,10 +40,24 @@ func (api withDaemonSet) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestAwaitFollowsACriticalDaemonSet(t *testing.T) {
 	for name, tt := range map[string]struct {
-		state func(set *appsv1.DaemonSet, minute int32)
-		waits time.Duration
-		last  string
+		state      func(set *appsv1.DaemonSet, minute int32)
+		waits      time.Duration
+		last       string
+		firstNodes bool
 	}{
+		"its first nodes suffice": {
+			state: func(set *appsv1.DaemonSet, minute int32) {
+				set.Status.UpdatedNumberScheduled, set.Status.NumberUnavailable = minute+1, 1
+			},
+			firstNodes: true, waits: 3 * time.Minute,
+			last: "DaemonSet kube-system/calico-node has worked on its first nodes (4 of 30 pods updated), so workers are replaced while it rolls out",
+		},
+		"its first pods do not become ready": {
+			state: func(set *appsv1.DaemonSet, _ int32) {
+				set.Status.UpdatedNumberScheduled, set.Status.NumberUnavailable = 3, 3
+			},
+			firstNodes: true, waits: Patience, last: "continuing, although DaemonSet kube-system/calico-node has stalled in its rollout (3 of 30 pods updated)",
+		},
 		"it advances": {
 			state: func(set *appsv1.DaemonSet, minute int32) { set.Status.UpdatedNumberScheduled = minute },
 			waits: 30 * time.Minute, last: "waiting: DaemonSet kube-system/calico-node is rolling out (29 of 30 pods updated)",
@@ -81,6 +95,7 @@ func TestAwaitFollowsACriticalDaemonSet(t *testing.T) {
 				a, server := newAddons(t)
 				began := time.Now()
 				a.Kube, a.Poll = kubetest.ClientBy(t, "", withDaemonSet{server, began, tt.state}), time.Minute
+				a.FirstNodesSuffice = tt.firstNodes
 
 				last := ""
 				err := a.Await(t.Context(), func(line string) { last = line })

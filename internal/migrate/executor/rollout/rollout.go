@@ -1,7 +1,7 @@
 // Package rollout waits until the control plane has applied the add-ons in the state store, and finishes the rollouts of their
 // Deployments that cannot finish by themselves. It also follows the rollouts of critical DaemonSets, such as the CNI's.
 //
-// Nodes must not be replaced before that. An add-on with needsRollingUpdate, such as Cilium, marks every Node that exists when it is
+// Nodes must not be replaced before the add-ons are applied. An add-on with needsRollingUpdate, such as Cilium, marks every Node that exists when it is
 // applied for another replacement (v1.36.2:channels/pkg/channels/addon.go, AddNeedsUpdateLabel). And a critical pod that stays Pending
 // fails the cluster's validation.
 package rollout
@@ -43,6 +43,9 @@ type Addons struct {
 	// Optional means that no add-on is worth an error. A rollback sets it: the nodes that it replaces may be why an add-on is unhealthy.
 	// Default false.
 	Optional bool
+	// FirstNodesSuffice means that [Addons.Await] waits for the rollout of a DaemonSet only until [DaemonSet.HasWorked]. The caller then has
+	// to follow it. Default false.
+	FirstNodesSuffice bool
 }
 
 // Await returns when the add-ons are applied and rolled out. It gives up on those that new nodes do not depend on, and logs that. Its
@@ -53,8 +56,13 @@ func (a Addons) Await(ctx context.Context, logf func(string)) error {
 
 	for since := time.Now(); ; {
 		pending, required, err := a.advance(ctx, logf)
+		var goingOn []DaemonSet
 		if err == nil {
 			for _, d := range a.rollingDaemonSets(ctx, &daemonSets) {
+				if a.FirstNodesSuffice && d.HasWorked {
+					goingOn = append(goingOn, d)
+					continue
+				}
 				if d.IsAdvancing() || pending == "" {
 					pending = d.String() + " " + d.Progress()
 				}
@@ -68,6 +76,9 @@ func (a Addons) Await(ctx context.Context, logf func(string)) error {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case pending == "":
+			for _, d := range goingOn {
+				logf(fmt.Sprintf("%s has worked on its first nodes (%s), so workers are replaced while it rolls out", d, d.describeCount()))
+			}
 			return nil
 		case retry.IsPermanent(err) && !a.Optional:
 			return fmt.Errorf("wait for the add-ons: %w", err)

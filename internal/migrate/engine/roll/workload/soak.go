@@ -25,7 +25,7 @@ func (o *observation) applyControls(r Rules, c roll.Controls, s roll.Snapshot) {
 		return
 	}
 
-	isValid := len(s.Failures) == 0 && s.Etcd == "" && s.Fatal == ""
+	isValid := len(s.Failures) == 0 && s.Etcd == "" && s.Fatal == "" && !s.HasBrokenRollout()
 	o.soak, o.mayPilot = c.Soak, c.Soak > 0 && isValid && !c.Pause && !r.Canary
 }
 
