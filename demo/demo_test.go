@@ -119,7 +119,7 @@ func TestTheDemoPlaysThroughWithoutATerminal(t *testing.T) {
 	const fix = "edit instancegroup nodes --name atlas.k8s.local --set spec.maxSize=3"
 	wantInOrder(t, string(out), "is simulated", "kOps's guide", "$ kops reconcile", "cannot join", "AccessDenied", "kms:GenerateRandom",
 		"BLOCKERS", fix, "$ kops "+fix, "PLAN",
-		"muster: stopped in step 7", "WORKLOAD", "Deployment shop/reports", "3 of 3", "not found",
+		"muster: stopped in step 8", "WORKLOAD", "Deployment shop/reports", "3 of 3", "not found",
 		"This is not urgent", "without it muster migrate atlas.k8s.local", "--ignore-pod shop/deployment/reports", "A colleague pushes",
 		"Workloads both workloads have their pods", "$ muster approve", "$ muster approve", "Done: atlas.k8s.local", "6 nodes", "Both workloads have their pods")
 	if strings.Contains(string(out), "your workloads are healthy") {

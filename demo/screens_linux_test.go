@@ -72,13 +72,13 @@ func TestTheDemoInATerminal(t *testing.T) {
 	agreeUntil(term, aboutAChange)
 	term.Type("keep\n")
 	agreeUntil(term, toStart)
-	wantOnScreen(t, term.Lines(), `^PLAN `, `4\. Clean up`, `^BEFORE YOU START`, `Muster first edits 1 spec`, `Every pod restarts\. Do not run kops update`, toStart)
+	wantOnScreen(t, term.Lines(), `^PLAN `, `4\. Clean up`, `^  Up to 3 extra instances run for about .*, including a soak of 5 min\.$`, `^BEFORE YOU START`, `Muster first edits 1 spec`, `Every pod restarts\. Do not run kops update`, toStart)
 	term.Type(clusterName + "\n")
 	term.Expect(aboutAWorkload)
 	if text := term.String(); strings.Contains(text, "Kept in the spec") || strings.Count(text, "cannot move") != 1 {
 		t.Errorf("the answer or the stop is told twice:\n%s", text)
 	}
-	wantOnScreen(t, term.Lines(), `^Stopped in step 7`, `^Deployment shop/reports +3 of 3`, `not\s+found`, `^  retry `, `^  ignore `, `^  stop `, aboutAWorkload)
+	wantOnScreen(t, term.Lines(), `^Stopped in step 8`, `^Deployment shop/reports +3 of 3`, `not\s+found`, `^  retry `, `^  ignore `, `^  stop `, aboutAWorkload)
 	if screen := strings.Join(term.Lines(), "\n"); strings.Count(screen, "registry.example.com") != 1 {
 		t.Errorf("the reason is not on the screen once:\n%s", screen)
 	}
@@ -109,11 +109,14 @@ func TestTheDemoInATerminal(t *testing.T) {
 		`^Ready for kOps 1\.37`, `^  1\.  If you keep the spec`, `^  2\.  Switch your pipelines`, `^ +muster migrate .*--to-kops 1\.37`, `^  4\.  Optionally`)
 
 	wantOnScreen(t, strings.Split(term.FirstFrame(`Waiting for 1 min.*instance i-0008`).String(), "\n"),
-		`^ Prepare: done +> Workers: 1 of 3 +Control plane: 0 of 3 +Clean up$`, `^ About \d+ min left`, `The API has answered every probe`)
+		`^ Prepare: done +> Workers: 0 of 3 +Control plane: 0 of 3 +Clean up$`, `^ About \d+ min left`, `The API has answered every probe`)
 	if screen := term.String(); strings.Contains(screen, "Cluster changes have been applied") {
 		t.Errorf("the screen has the log of kOps:\n%s", screen)
 	}
-	checkPicture(t, term.FirstFrame(`Waiting for 1 min.*instance i-0009`))
+
+	soak := term.FirstFrame(`Waiting for 2 min more: .* soak`)
+	wantOnScreen(t, strings.Split(soak.String(), "\n"), `^ Step 8 of 13: replace the workers, up to 3 at a time`, `s end the soak`)
+	checkPicture(t, soak)
 }
 
 // In release 16d3eb5, muster rollback without --yes was always a dry run.

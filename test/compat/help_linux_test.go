@@ -51,7 +51,7 @@ func sampleValue(kind string) string {
 // changedDefaults are the flags whose default was corrected, with the reason. CHANGELOG.md has each of them.
 var changedDefaults = map[string]string{
 	"join-timeout": "15 minutes, as long as kops rolling-update waits for a cluster to validate",
-	"max-away":     "the spec's rollingUpdate, which kops rolling-update follows too",
+	"max-away":     "the spec's rollingUpdate, which kops rolling-update follows too; all workers on AWS if that sets no limit",
 	"partition":    "that of the cluster's region; aws was wrong in China and GovCloud",
 }
 

@@ -190,6 +190,9 @@ func decode(data []byte) (File, error) {
 	if e := f.Problem.Endpoints; e != Balancer && e != Addresses {
 		return f, fmt.Errorf("endpoints %q; want %s or %s", humanize.Short(string(e)), Balancer, Addresses)
 	}
+	if err := f.Problem.checkSoak(); err != nil {
+		return f, err
+	}
 	f.Problem.PreviousKops = f.KopsVersion()
 	if !isKnownModel(f.Model) {
 		return f, nil // its states are packed in another way

@@ -364,8 +364,8 @@ func (p *Problem) validate() error {
 	if p.MaxAway < 0 || p.MaxAwayPercent < 0 || p.MaxAwayPercent > 100 {
 		errs = append(errs, fmt.Errorf("plan: --max-away %d or %d%%; want 1 or more, and at most 100%%", p.MaxAway, p.MaxAwayPercent))
 	}
-	if soak := p.SoakSeconds; soak != nil && (*soak < 0 || *soak > int(MaxSoak.Seconds())) {
-		errs = append(errs, fmt.Errorf("plan: --soak of %d seconds; want 0 to %s", *soak, FormatSoak(MaxSoak)))
+	if err := p.checkSoak(); err != nil {
+		errs = append(errs, fmt.Errorf("plan: %w", err))
 	}
 	for _, g := range p.Groups {
 		for class, n := range g.Live {

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -38,6 +39,13 @@ func (p *Problem) SetSoak(soak *time.Duration) {
 	if soak != nil {
 		p.SoakSeconds = new(int(soak.Seconds()))
 	}
+}
+
+func (p Problem) checkSoak() error {
+	if soak := p.SoakSeconds; soak != nil && (*soak < 0 || *soak > int(MaxSoak.Seconds())) {
+		return fmt.Errorf("--soak of %d seconds; want 0 to %s", *soak, FormatSoak(MaxSoak))
+	}
+	return nil
 }
 
 func (p Problem) chosenSoak() *time.Duration {

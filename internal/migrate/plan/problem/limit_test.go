@@ -28,7 +28,7 @@ func TestPlanShowsTheLimitThatApplies(t *testing.T) {
 		most, minutes int
 		description   string
 	}{
-		"kOps's default": {"", plan.Options{}, 1, 1550, "1 worker at a time across all instance groups, by the spec's rollingUpdate"},
+		"kOps's default": {"", plan.Options{KeepsKopsLimit: true}, 1, 1550, "1 worker at a time across all instance groups, by the spec's rollingUpdate"},
 		"the spec's":     {"maxSurge: 9%, maxUnavailable: 3", plan.Options{}, 30, 72, "30 workers at a time across all instance groups, by the spec's rollingUpdate"},
 		"a percentage":   {"", plan.Options{MaxAway: tenth}, 30, 72, "30 workers at a time across all instance groups, by --max-away 10% of 300 workers"},
 		"a number":       {"maxSurge: 50%", plan.Options{MaxAway: three}, 3, 522, "3 workers at a time across all instance groups, by --max-away.\n"},
@@ -61,6 +61,40 @@ func TestPlanShowsTheLimitThatApplies(t *testing.T) {
 				t.Errorf("the workers take %d min, want %d", minutes, test.minutes)
 			}
 		})
+	}
+}
+
+func TestPlanCountsTheExtraInstances(t *testing.T) {
+	for name, test := range map[string]struct {
+		spec            string
+		options         plan.Options
+		extra, canaries int
+	}{
+		"no limit":           {"", plan.Options{}, 300, 0},
+		"the limit of kOps":  {"", plan.Options{KeepsKopsLimit: true}, 1, 1},
+		"the spec's":         {"maxSurge: 9%, maxUnavailable: 3", plan.Options{}, 27, 1},
+		"no surge":           {"maxSurge: 0", plan.Options{}, 0, 1},
+		"--max-away":         {"", plan.Options{MaxAway: limit.Amount{N: 7}}, 7, 1},
+		"the operator rolls": {"", plan.Options{Via: plan.Terraform}, 0, 1},
+	} {
+		pl := planLarge(t, test.spec, test.options)
+		canary, err := pl.FindStep(string(plan.StepCanary))
+		if got := pl.Problem.ExtraInstances(); err != nil || got != test.extra || canary.Cost.Replaced != test.canaries {
+			t.Errorf("%s: %d extra instances, and the canaries replace %d (%v); want %d and %d", name, got, canary.Cost.Replaced, err, test.extra, test.canaries)
+		}
+	}
+}
+
+func TestAStoredPlanWithANegativeSoakIsRefused(t *testing.T) {
+	pl := planLarge(t, "", plan.Options{})
+	pl.Problem.SoakSeconds = new(-1)
+	data, err := plan.NewFile(pl, nil).YAML()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := plan.Read(t.Context(), "plan.yaml", data, ""); err == nil || !strings.Contains(err.Error(), "--soak of -1 seconds") {
+		t.Errorf("got %v; want a refusal that names --soak", err)
 	}
 }
 

@@ -169,6 +169,27 @@ func TestAnUpdateOfKopsShowsNoLogAndAsksBeforeItIsInterrupted(t *testing.T) {
 	term.WantScreen(" interrupt number 2")
 }
 
+func TestTheKeyThatEndsTheSoakActsOnlyDuringItAndAfterAnAnswer(t *testing.T) {
+	var ends atomic.Int32
+	v, term := show(t, func(c *Config) {
+		c.Keys = []Key{{Rune: 's', Label: "end the soak", SoakOnly: true, Ask: "End it?", Do: func(context.Context) (string, error) {
+			return fmt.Sprint("end number ", ends.Add(1)), nil
+		}}}
+	})
+	startAt(v, 3)
+	v.handleKey(t.Context(), 's')
+	v.handleKey(t.Context(), 'y')
+
+	v.Awaiting(roll.Wait{Subject: "roll", What: "2 workloads soak", Since: time.Now().Add(-time.Minute), Until: time.Now().Add(5 * time.Minute), IsSoak: true})
+	const soak = "   Waiting for 5 min more: 2 workloads soak.\n\n The API has not been probed yet.\n"
+	term.WantScreen(soak + " s end the soak")
+
+	term.Type("s")
+	term.WantScreen(soak + " ! End it? Press y for yes, or any other key for no.")
+	term.Type("y")
+	term.WantScreen(" end number 1")
+}
+
 func TestTheCommandsThatTheOperatorHasToRunStayOnTheScreen(t *testing.T) {
 	v, term := show(t, func(c *Config) { c.OperatorApplies = true })
 	startAt(v, 2)
