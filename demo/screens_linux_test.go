@@ -138,7 +138,7 @@ func TestEachAnswerAboutAWorkloadThatCannotStart(t *testing.T) {
 	term.Answer(aboutAWorkload, "retry")
 	term.Answer(aboutAWorkload, "stop")
 	term.Expect(whichCommand)
-	wantOnScreen(t, term.Lines(), `^muster: stopped in step 7`, `^This is not urgent`, `^  roll back `)
+	wantOnScreen(t, term.Lines(), `^muster: stopped in step 8`, `^This is not urgent`, `^  roll back `)
 	wantInOrder(t, term.String(), "This is not urgent", "without it muster migrate", "--ignore-pod shop/deployment/reports")
 
 	term.Type("migrate\n")

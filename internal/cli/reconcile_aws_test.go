@@ -92,7 +92,7 @@ func TestAWSADryRunOfAnUntouchedClusterDescribesEachStep(t *testing.T) {
 		`^ +kops update cluster .*--instance-group-roles=node .*--yes$`,
 		`^ +- spec.topology.dns.type: Private\n +\+ spec.topology.dns.type: None$`,
 		`^ +~ launch template nodes-us-east-1a`,
-		`\(canary\)\n(?: {7}.*\n)* +-/\+ 1 instance of nodes-us-east-1a: i-\w+$`,
+		`\(roll-workers\)\n(?: {7}.*\n)* +-/\+ \d+ instances? of nodes-us-east-1a: i-\w+`,
 		`\(scrub\)  \[needs approval; no rollback afterwards\]\n(?: {7}.*\n)* +- launch template version`,
 		`^missing   .*kops`,
 		`^Not ready: 2 requirements are missing\. Nothing was changed\.\n\z`)

@@ -88,7 +88,7 @@ var stops = map[string]struct {
 		"Interrupted in step 3 (roll-workers). The journal has the progress so far.",
 		calm + "Continue when you are ready.\nThe migration has replaced no node so far.\n" +
 			"Muster has uncordoned i-0a1, but left it detached from the instance group.\nDo not repair that by hand. Continuing or rolling back repairs it.\n" +
-			"Do not run kops update or your pipelines until the run has ended.\n", goOn,
+			"1 extra instance runs until you continue or roll back.\nDo not run kops update or your pipelines until the run has ended.\n", goOn,
 	},
 	"an interrupt during an update": {
 		plan.StepUpdateWorkers, func(r *terminalRun) { r.update(r.pressCtrlC) },

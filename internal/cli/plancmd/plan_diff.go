@@ -33,7 +33,11 @@ func (o *planOptions) printDiff(ctx context.Context, s console.Streams, now plan
 	// A manifest and the flags determine a plan. A live cluster also has the sizes of its groups.
 	sameSizes := slices.EqualFunc(saved.Problem.Groups, now.Problem.Groups, func(a, b plan.Group) bool { return a.Size() == b.Size() })
 	sameInput := len(facts) == 0 && saved.SameOptions(now) && (o.manifest != nil || sameSizes)
-	if otherRelease := saved.Model != now.Model || saved.BinaryVersion != now.BinaryVersion; sameInput && otherRelease && now.Refused == nil {
+
+	// Builds from source have no version to compare, but the same input gets the same limit from one build.
+	otherDefault := saved.Problem.LaunchesAnyTogether() != now.Problem.LaunchesAnyTogether()
+	otherRelease := saved.Model != now.Model || saved.BinaryVersion != now.BinaryVersion || otherDefault
+	if sameInput && otherRelease && now.Refused == nil {
 		return o.reportOtherRelease(ctx, s, saved, lines)
 	}
 	if _, err := fmt.Fprintln(s.Out, strings.Join(lines, "\n")); err != nil {

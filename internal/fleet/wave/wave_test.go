@@ -205,7 +205,7 @@ func TestAClusterCountsWithTheLimitOfItsRun(t *testing.T) {
 		{Name: "a", Role: cluster.RoleNode, MinSize: 40, RollingUpdate: cluster.RollingUpdate{MaxSurge: "25%"}},
 		{Name: "b", Role: cluster.RoleNode, MinSize: 20},
 	}}
-	for want, o := range map[int]plan.Options{10: {}, 6: {MaxAway: limit.Amount{N: 10, Percent: true}}, 1: {Via: plan.Lab}} {
+	for want, o := range map[int]plan.Options{30: {}, 10: {KeepsKopsLimit: true}, 6: {MaxAway: limit.Amount{N: 10, Percent: true}}, 1: {Via: plan.Lab}} {
 		m := Cluster{Plan: plan.NewFile(plan.Plan{Problem: problem.FromSpec(c, kops.Release135, o)}, nil)}
 		if got := m.maxNodesAway(); got != want {
 			t.Errorf("%+v: counts with %d, want %d", o, got, want)

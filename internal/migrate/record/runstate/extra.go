@@ -23,7 +23,7 @@ func (p *Position) trackDetached(f plan.File, e journal.Entry) error {
 	case e.Kind == journal.Intent && p.Pass.Direction == journal.Forward:
 		var d journal.IntentDetail
 		err := e.Decode(&d)
-		if d.Node != "" && !d.Manual && canSurge(f.Problem, d.Group) {
+		if d.Node != "" && !d.Manual && detachesSeveral(f.Problem, d.Group) {
 			p.addDetached(d.Node)
 		}
 		return err
@@ -47,8 +47,11 @@ func (p *Position) trackDetached(f plan.File, e journal.Entry) error {
 	return nil
 }
 
-func canSurge(p plan.Problem, group string) bool {
-	return p.Via != plan.Lab && slices.ContainsFunc(p.Groups, func(g plan.Group) bool { return g.Name == group && g.RollingUpdate.Surge > 0 })
+// detachesSeveral reports whether a group's replacements count as detached from their beginning. In other groups, only a cleanup tells.
+func detachesSeveral(p plan.Problem, group string) bool {
+	return p.Via != plan.Lab && slices.ContainsFunc(p.Groups, func(g plan.Group) bool {
+		return g.Name == group && (g.RollingUpdate.Together || g.RollingUpdate.Surge > 1)
+	})
 }
 
 func (p *Position) addDetached(ids ...string) {
@@ -83,7 +86,7 @@ func (p *Position) applyCleanup(c *journal.Cleanup) {
 }
 
 // ExtraInstances returns how many old workers run beside their successors. While a roll is in progress, and after its process was killed,
-// that is an upper bound.
+// that is an estimate.
 func (p *Position) ExtraInstances() int { return len(p.detached) }
 
 // describeExtraInstances returns "3 extra instances run". isKnown is false for an upper bound.

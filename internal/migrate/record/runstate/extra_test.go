@@ -96,7 +96,7 @@ func TestEachSuccessorCountsOnceWhileTheOldWorkersAreTerminated(t *testing.T) {
 
 func TestAKilledRollHasAnUpperBoundOfExtraInstances(t *testing.T) {
 	details := newWorkerRoll(t).Stop(nil, time.Now()).Details
-	if !slices.Contains(details, "Up to 3 extra instances run until you continue.") {
+	if !slices.Contains(details, "Up to 3 extra instances run until you continue or roll back.") {
 		t.Errorf("the stop has the details %q", details)
 	}
 }
