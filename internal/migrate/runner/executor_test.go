@@ -17,6 +17,7 @@ func TestEachExecutorHasTheEnginesOptionalInterfacesOrAReason(t *testing.T) {
 		reflect.TypeFor[reconcile.ChangeLister]():     "Terraform's own plan lists the changes",
 		reflect.TypeFor[reconcile.PartialApplier]():   "a rollback relies on what is observed, since Muster does not see an apply",
 		reflect.TypeFor[reconcile.PreflightChecker](): "it needs no binary",
+		reflect.TypeFor[reconcile.NodeMarker]():       "it marks no node",
 		reflect.TypeFor[reconcile.Recoverer]():        "it replaces no node",
 		reflect.TypeFor[reconcile.StepPreparer]():     "",
 		reflect.TypeFor[reconcile.Validator]():        "kops rolling-update validates the cluster",

@@ -18,6 +18,10 @@ func (d *driver) cleanUpBeforePass(ctx context.Context, b journal.BegunDetail, t
 	}
 
 	cleaned, err := d.cleanUpOpenActions(ctx)
+	if err == nil && to == journal.Abort { // which may have no step
+		err = d.unmarkNodes(ctx)
+	}
+
 	hasCleanedUp := cleaned && err == nil
 	if !hasCleanedUp && !canCleanUpLater(err, b) {
 		return b, err

@@ -251,6 +251,9 @@ func (d *driver) finishStep(ctx context.Context, s plan.Planned) error {
 		if err := d.recover(ctx, s); err != nil {
 			return err
 		}
+		if err := d.unmarkNodes(ctx); err != nil {
+			return err
+		}
 	}
 
 	if s.ID.EditsSpec() && d.Plan.Problem.Via != plan.Lab {

@@ -74,6 +74,7 @@ var _ interface {
 	reconcile.CommandLister
 	reconcile.PartialApplier
 	reconcile.PreflightChecker
+	reconcile.NodeMarker
 	reconcile.Recoverer
 	reconcile.StepPreparer
 	reconcile.Validator
@@ -188,6 +189,11 @@ func (e *Executor) Validate(ctx context.Context) ([]journal.Failure, error) {
 
 // CheckAPI asks the API server whether it has etcd.
 func (e *Executor) CheckAPI(ctx context.Context) runstate.ClusterState { return e.env.CheckAPI(ctx) }
+
+// UnmarkNodes implements [reconcile.NodeMarker].
+func (e *Executor) UnmarkNodes(ctx context.Context, checkLock func(context.Context) error) error {
+	return e.replacer.UnmarkNodes(ctx, checkLock)
+}
 
 // Recover brings the API back in a rollback.
 func (e *Executor) Recover(ctx context.Context, sup reconcile.Supervisor, j roll.Journal) error {

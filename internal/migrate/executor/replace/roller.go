@@ -81,6 +81,10 @@ func (r *roller) Run(ctx context.Context) error {
 	}
 
 	err := r.prepareAndRoll(ctx)
+	needsNoCleanup := err == nil || errors.Is(err, roll.ErrPaused) && !errors.Is(err, roll.ErrPausedMidway)
+	if needsNoCleanup {
+		r.unmarkIdleSuccessors(ctx)
+	}
 	if err == nil || r.env.OnAWS() {
 		return err
 	}
@@ -165,5 +169,7 @@ func (r *roller) CleanUp(ctx context.Context) (evidence string, err error) {
 		_, err := r.cluster.Observe(ctx)
 		return err
 	}
+	defer r.unmarkIdleSuccessors(ctx)
+
 	return evidence + note, errors.Join(err, resizeErr, r.cleanUpPods(ctx, failed, observe))
 }

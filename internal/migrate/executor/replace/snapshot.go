@@ -73,6 +73,7 @@ func (c *rollCluster) buildRollSnapshot(ctx context.Context, w step.Snapshot) (s
 	if err := c.addGroups(&s, inv); err != nil {
 		return s, nil, err
 	}
+	c.markSuccessors(ctx, s.Groups, inv)
 	problem, err := c.successorProblem(ctx, inv, s.Groups)
 	if err != nil {
 		return s, nil, err
