@@ -131,6 +131,8 @@ func (d *decider) adviceFor(r judgedWait) string {
 	switch {
 	case r.advice != "":
 		return r.advice
+	case t.byRateLimit:
+		return "Continue when the registry allows pulls again. To raise its limit, give the pod a pull secret, or use a mirror of the registry."
 	case t.byPull && hasLeftOldNode && r.pod.pullsAlways:
 		return fixPull + " Node " + r.move.Node + " may have the last copy of the image, which a pod can use only with " +
 			"imagePullPolicy: IfNotPresent. If you ignore the workload, that copy is lost."

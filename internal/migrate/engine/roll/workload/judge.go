@@ -240,6 +240,9 @@ func (d *decider) judgeMissing(e *entry, m *move, p progress) {
 	case starting:
 		h = d.whyNotUp(e, s, "pod "+s.Name)
 		h.causedElsewhere = h.causedElsewhere || p.terminates && h.trouble.patience == volumePatience
+		if h.trouble.byRateLimit && d.count(e).ready == 0 { // the workload is down, and its old node has the image
+			h.trouble.patience = longPatience
+		}
 		if d.mayReturn(m, s) {
 			h = d.judgeCrashes(e, m, s, h)
 			keeps = append(keeps, d.nodesForReturn(m, s)...)

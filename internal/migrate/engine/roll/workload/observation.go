@@ -221,7 +221,7 @@ func (o *observation) setTimes(p *observedPod, previous *observation) {
 
 	p.firstSeen = o.now
 	if before != nil {
-		p.firstSeen = before.firstSeen
+		p.firstSeen, p.trouble = before.firstSeen, p.trouble.following(before.trouble)
 	}
 
 	reported := p.readyChanged.Add(time.Second) // the API has whole seconds

@@ -23,7 +23,9 @@ type trouble struct {
 	patience time.Duration
 
 	// These say more about the cause. They are taken from the whole message, of which text may have only the ends.
-	byPull, byRoom, bySpread, byAntiAffinity, byWebhook, byFullQuota bool
+	byPull, byRateLimit, byRoom, bySpread, byAntiAffinity, byWebhook, byFullQuota bool
+	// hidesCause is true for the back-off of a pull, if the kubelet does not repeat why that has failed.
+	hidesCause bool
 }
 
 // refusedWith returns the trouble of an error that the cluster has returned.
@@ -54,6 +56,9 @@ const (
 	longPatience = 5 * time.Minute
 	// volumePatience is longer than the 6 minutes after which the controller manager detaches a volume by force.
 	volumePatience = 8 * time.Minute
+	// rateLimitPatience is for a pull that many new nodes compete with. The kubelet makes its sixth attempt after 310 s, and its seventh
+	// after 610 s.
+	rateLimitPatience = 12 * time.Minute
 )
 
 // A container counts as crashing from this many restarts on. One restart is common while a pod's dependencies move too.
@@ -113,9 +118,7 @@ func containerTrouble(c corev1.ContainerStatus) trouble {
 	case "InvalidImageName", "ErrImageNeverPull":
 		return refusedWith("cannot get its image: "+quote(waiting.Reason, waiting.Message), briefPatience)
 	case "ErrImagePull", "ImagePullBackOff", "ImageInspectError", "RegistryUnavailable", "SignatureValidationFailed":
-		t := refusedWith("cannot pull its image: "+quote(waiting.Reason, shortenPullError(waiting.Message)), patienceWithPull(waiting.Message))
-		t.byPull = true
-		return t
+		return troubleOfPull(waiting.Reason, waiting.Message)
 	case "CreateContainerConfigError", "CreateContainerError", "RunContainerError", "PreCreateHookError", "PreStartHookError":
 		return refusedWith("has a container "+c.Name+" that cannot start: "+quote(waiting.Reason, waiting.Message), mediumPatience)
 	}
@@ -131,6 +134,30 @@ func containerTrouble(c corev1.ContainerStatus) trouble {
 func troubleOfExit(container string, exit *corev1.ContainerStateTerminated) trouble {
 	text := fmt.Sprintf("is in a crash loop (CrashLoopBackOff): container %s has ended with exit code %d: %s", container, exit.ExitCode, quote(exit.Reason, exit.Message))
 	return trouble{kind: crashing, text: text}
+}
+
+// rateLimit matches the status 429 of a registry in containerd's message, and the kubelet's own limit (pkg/kubelet/images/helpers.go).
+var rateLimit = regexp.MustCompile(`(?i)429 Too Many Requests|toomanyrequests:|pull QPS exceeded`)
+
+func troubleOfPull(reason, message string) trouble {
+	said := quote(reason, shortenPullError(message))
+
+	t := refusedWith("cannot pull its image: "+said, patienceWithPull(message))
+	if rateLimit.MatchString(message) {
+		t = refusedWith("cannot pull its image because of a rate limit: "+said, rateLimitPatience)
+		t.byRateLimit = true
+	}
+	t.byPull, t.hidesCause = true, reason == "ImagePullBackOff" && !strings.Contains(message, ": ")
+
+	return t
+}
+
+// following returns a pod's trouble, given the one before it. An old kubelet shows a rate limit only for some seconds after each attempt.
+func (t trouble) following(before trouble) trouble {
+	if t.hidesCause && before.byRateLimit {
+		return before
+	}
+	return t
 }
 
 // pullWrapper matches what the kubelet, gRPC and containerd put before the cause of a failed pull. It may contain the image.
@@ -151,7 +178,7 @@ func shortenPullError(message string) string {
 	return image + ": " + message
 }
 
-// patienceWithPull tells a registry's refusal from its being busy or out of reach, by containerd's message.
+// patienceWithPull tells a registry's refusal from its being out of reach, by containerd's message.
 func patienceWithPull(message string) time.Duration {
 	refusals := []string{
 		"not found", "manifest unknown", "access denied", "unauthorized", "403 forbidden", "no basic auth credentials", "no match for platform",

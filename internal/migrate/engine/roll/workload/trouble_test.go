@@ -32,7 +32,6 @@ func TestTheTroubleOfAPullHasTheImageOnceAndTheCause(t *testing.T) {
 			"ErrImagePull", pull + resolve + "pull access denied, repository does not exist or may require authorization",
 			image + ": pull access denied, repository does not exist or may require authorization", briefPatience,
 		},
-		"a busy kubelet": {"ErrImagePull", "pull QPS exceeded", "pull QPS exceeded", longPatience},
 	}
 
 	for name, test := range tests {
@@ -40,8 +39,31 @@ func TestTheTroubleOfAPullHasTheImageOnceAndTheCause(t *testing.T) {
 		got := containerTrouble(corev1.ContainerStatus{State: corev1.ContainerState{Waiting: waiting}})
 
 		want := trouble{kind: refused, text: "cannot pull its image: " + test.reason + ": " + test.want, patience: test.patience, byPull: true}
+		want.hidesCause = test.message == backOff
 		if got != want {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
+		}
+	}
+}
+
+func TestARateLimitIsToldFromOtherFailuresOfAPull(t *testing.T) {
+	const status = "failed to copy: httpReadSeeker: failed open: unexpected status code https://registry.example/v2/web/manifests/sha256:429: "
+
+	for message, want := range map[string]bool{
+		"pull QPS exceeded":                                          true,
+		status + "429 Too Many Requests":                             true,
+		"Error response from daemon: toomanyrequests: Rate exceeded": true,
+		status + "503 Service Unavailable":                           false,
+		"registry.example/toomanyrequests/web:429: not found":        false,
+	} {
+		got := troubleOfPull("ErrImagePull", message)
+		if got.byRateLimit != want || (got.patience == rateLimitPatience) != want {
+			t.Errorf("%s: got %+v", message, got)
+		}
+
+		backOff := troubleOfPull("ImagePullBackOff", `Back-off pulling image "registry.example/web:429"`)
+		if later := backOff.following(got); later.byRateLimit != want {
+			t.Errorf("%s: the back-off is %+v", message, later)
 		}
 	}
 }
