@@ -74,30 +74,25 @@ func (c *Cluster) pull(p *pod) {
 	image := p.image()
 	isInRegistry := !c.suffers(p, ImageNotFound)
 	pullsAlways := p.Spec.Containers[0].ImagePullPolicy == corev1.PullAlways
-	if p.node.images[image] && (isInRegistry || !pullsAlways) {
+	if p.node.images[image] && !pullsAlways {
 		c.startContainer(p)
 		return
 	}
 
-	if isInRegistry {
+	switch refusal := c.refusePull(p); {
+	case refusal != "":
+		c.failPull(p, refusal)
+	case !isInRegistry:
+		p.failures++
+		c.failPull(p, fmt.Sprintf("rpc error: code = NotFound desc = failed to pull and unpack image %[1]q: failed to resolve reference %[1]q: %[1]s: not found", image))
+	case p.node.images[image]:
+		c.startContainer(p)
+	default:
 		c.whileAlive(p, p.workload.Pull, func() {
 			p.node.images[image] = true
 			c.startContainer(p)
 		})
-		return
 	}
-
-	p.failures++
-	failure := fmt.Sprintf("rpc error: code = NotFound desc = failed to pull and unpack image %[1]q: failed to resolve reference %[1]q: %[1]s: not found", image)
-	c.setWaiting(p, "ErrImagePull", failure)
-	c.warn(p.reference(), "Failed", fmt.Sprintf("Failed to pull image %q: %s", image, failure))
-	c.warn(p.reference(), "Failed", "Error: ErrImagePull")
-
-	c.whileAlive(p, time.Second, func() {
-		c.setWaiting(p, "ImagePullBackOff", fmt.Sprintf("Back-off pulling image %q: ErrImagePull: %s", image, failure))
-		c.warn(p.reference(), "Failed", "Error: ImagePullBackOff")
-	})
-	c.whileAlive(p, backOff(p.failures, firstBackOff, longestBackOff), func() { c.pull(p) })
 }
 
 // startContainer creates and starts the container (pkg/kubelet/kuberuntime/kuberuntime_container.go).

@@ -41,6 +41,7 @@ type pod struct {
 	schedulingFailures int
 	scheduleAfter      time.Time
 	failures           int // of its attempts to start
+	pullFailures       int
 	crashes            int
 }
 

@@ -180,6 +180,7 @@ type Cluster struct {
 	unschedulable []*pod
 	events        []*corev1.Event
 	eventByKey    map[eventKey]*corev1.Event
+	pulls         *pullLimits // nil without a limit
 
 	forbids      func(Request) bool
 	terminations []Termination

@@ -10,15 +10,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/engine/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
-	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/testing/workloadtest"
 )
 
@@ -71,11 +67,14 @@ func setupWithSpot(t *testing.T, c appCluster) *spotSetup {
 		workloadtest.Workload{Name: "quorum", Kind: workloadtest.StatefulSet, Replicas: 3, Startup: 40 * time.Second},
 	)
 
-	s := &spotSetup{appSetup: setupWithApps(t, c), reclaimed: map[string]bool{}}
-	t.Cleanup(s.running.Wait)
-	if err := s.aws.UseSpot(t.Context(), "nodes-a"); err != nil {
-		t.Fatal(err)
-	}
+	return setupWithApps(t, c).useSpot()
+}
+
+// useSpot makes the workers of the first group Spot Instances.
+func (a *appSetup) useSpot() *spotSetup {
+	s := &spotSetup{appSetup: a, reclaimed: map[string]bool{}}
+	a.t.Cleanup(s.running.Wait)
+	s.check(s.aws.UseSpot(a.t.Context(), "nodes-a"))
 
 	return s
 }
@@ -119,7 +118,7 @@ func (s *spotSetup) interrupt(id string, kind reclaim) {
 		}
 
 		s.note(id + " ends")
-		s.apps.Terminate(id)
+		s.apps.TerminateForOthers(id)
 		s.check(s.aws.Reclaim(ctx, id))
 
 		s.pause(healthCheckDelay)
@@ -133,7 +132,7 @@ func (s *spotSetup) check(err error) {
 	}
 }
 
-// handleNotice plays the termination handler until the notice has run out. Its requests fail if there is no such Node, or a budget refuses.
+// handleNotice plays the termination handler until the notice has run out. Its requests fail if there is no such Node.
 func (s *spotSetup) handleNotice(ctx context.Context, id string, taints bool) {
 	api, end := s.apps.Client(s.t), time.Now().Add(spotNotice)
 
@@ -144,17 +143,7 @@ func (s *spotSetup) handleNotice(ctx context.Context, id string, taints bool) {
 	patch := fmt.Appendf(nil, `{"metadata":{"labels":{%q:"aws-node-termination-handler"}},"spec":{"unschedulable":true}}`, corev1.LabelNodeExcludeBalancers)
 	_, _ = api.CoreV1().Nodes().Patch(ctx, id, types.MergePatchType, patch, metav1.PatchOptions{})
 
-	pods, _ := drain.Pods(ctx, api, id)
-	for len(pods) > 0 && time.Now().Before(end) {
-		var refused []corev1.Pod
-		for _, p := range pods {
-			eviction := &policyv1.Eviction{Namespace: p.Namespace, Name: p.Name}
-			if health.IsEvictable(&p) && apierrors.IsTooManyRequests(api.PolicyV1().Evict(ctx, eviction)) {
-				refused = append(refused, p)
-			}
-		}
-
-		pods = refused
+	for !s.apps.EvictForOthers(id) && time.Now().Before(end) {
 		if !s.pause(5 * time.Second) {
 			return
 		}
@@ -215,7 +204,7 @@ func (s *spotSetup) checkNothingElseIsLost(progress *trace) {
 	time.Sleep(8 * time.Minute)
 
 	for _, end := range s.apps.Terminations() {
-		if len(end.Undrained) > 0 && !s.reclaimed[end.Node] {
+		if len(end.Undrained) > 0 {
 			s.faults = append(s.faults, fmt.Sprintf("%s was terminated with %v", end.Node, end.Undrained))
 		}
 	}

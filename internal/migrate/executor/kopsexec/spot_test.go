@@ -165,7 +165,7 @@ func TestTheOnlyTargetOfAGroupIsInterruptedDuringItsReplacement(t *testing.T) {
 }
 
 func TestAGroupWithoutSpotCapacityStopsWithItsOldWorkersServing(t *testing.T) {
-	for name, duringDrain := range map[string]bool{"from the start": false, "after the canary's interruption": true} {
+	for name, duringDrain := range map[string]bool{"from the start": false, "after a successor's interruption": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
@@ -184,14 +184,15 @@ func TestAGroupWithoutSpotCapacityStopsWithItsOldWorkersServing(t *testing.T) {
 				if !strings.Contains(result.Why, kopstest.NoSpotCapacity) || time.Since(began) > 30*time.Minute {
 					t.Errorf("after %s: %s\n%s", time.Since(began), result.Why, progress)
 				}
-				if left := running(s.group("nodes-a")); !slices.Equal(left, old) {
+				if left := running(s.group("nodes-a")); len(left) < len(old) || !slices.Equal(left[:len(old)], old) {
 					t.Errorf("the workers are %v, and were %v", left, old)
 				}
 				s.checkUntouched(soloKey, progress)
-				s.checkNothingElseIsLost(progress)
+				s.checkStopIsHarmless(progress)
 
 				s.check(s.aws.FailLaunches(t.Context(), "nodes-a", ""))
-				s.run(runstate.EndedDone, reconcile.Config{}, s)
+				_, progress = s.run(runstate.EndedDone, reconcile.Config{}, s)
+				s.checkNothingElseIsLost(progress)
 			})
 		})
 	}
