@@ -139,7 +139,8 @@ type Handover interface {
 type EarlyHandover interface {
 	// Launch returns when a successor has been launched, or says why none may be before the termination. Settle has to come first.
 	Launch(ctx context.Context, group, old string) (whyNot string, _ error)
-	// Complete terminates the old instance.
+	// Check fails unless the successor is going to take over, and Complete then terminates the old instance.
+	Check(ctx context.Context, old string) error
 	Complete(ctx context.Context, old string) error
 	// Settle removes a successor that still waits for its old instance, without the API. Otherwise it does nothing.
 	Settle(ctx context.Context) error

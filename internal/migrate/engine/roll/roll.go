@@ -253,6 +253,13 @@ func (r *Roll) startAction(ctx, waits context.Context, a action) error {
 		}
 	}
 
+	// Once its termination is in the journal, a control-plane node counts as down.
+	if r.launchesEarly && a.verb == terminate && a.handsOver {
+		if err := r.EarlyHandover.Check(ctx, a.instance.ID); err != nil {
+			return r.unlessUnanswered(ctx, a, err)
+		}
+	}
+
 	if r.history.startsReplacement(a) {
 		if err := r.Supervisor.Begin(a.replacement()); err != nil {
 			return err

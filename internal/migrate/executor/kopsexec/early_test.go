@@ -2,9 +2,11 @@ package kopsexec_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -124,6 +126,38 @@ func TestASuccessorThatCannotBeLaunchedIsFoundWhileItsOldNodeServes(t *testing.T
 		s.want(journal.Forward, runstate.EndedStopped, launchedEarly, farEnough)
 		s.wantSettled("after the repair")
 	})
+}
+
+// The group replaces the successor, but nobody has checked that replacement.
+func TestASuccessorThatDiesDuringTheDrainLeavesTheControlPlaneComplete(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newZonalSetup(t)
+		s.operator = &dyingSuccessor{cloudOperator: s.operator, setup: s}
+
+		r := s.want(journal.Forward, runstate.EndedStopped, "no longer runs; the old control-plane node was not terminated")
+
+		s.wantNodes("after the stop", s.original)
+		if r.Stop.Urgent {
+			t.Errorf("the stop is urgent, because %s", r.Stop.Cluster)
+		}
+		s.want(journal.Forward, runstate.EndedStopped, launchedEarly, farEnough)
+	})
+}
+
+// dyingSuccessor terminates the first successor when the drain of its old node begins.
+type dyingSuccessor struct {
+	cloudOperator
+	setup *quorumSetup
+	once  sync.Once
+}
+
+func (m *dyingSuccessor) StopTraffic(ctx context.Context, id string) (err error) {
+	m.once.Do(func() {
+		ids := m.setup.controlPlaneIDs()
+		err = m.setup.aws.Terminate(ctx, ids[len(ids)-1])
+	})
+
+	return errors.Join(err, m.cloudOperator.StopTraffic(ctx, id))
 }
 
 // limitedMachines are those of an account that lacks something.

@@ -153,14 +153,16 @@ func lacksRoom(launchFailure string) bool {
 	return false
 }
 
-// Complete terminates the old instance, after [Early.Launch] has launched its successor.
-func (e *Early) Complete(ctx context.Context, old string) error {
+// Check fails unless the successor that [Early.Launch] has launched is going to take over.
+func (e *Early) Check(ctx context.Context, old string) error {
 	if e.current == nil {
 		return &BootError{why: "the successor of " + old + " no longer runs"}
 	}
-	if err := e.current.checkSuccessor(ctx, old); err != nil {
-		return err
-	}
+	return e.current.checkSuccessor(ctx, old)
+}
+
+// Complete terminates the old instance. The caller has just called [Early.Check].
+func (e *Early) Complete(ctx context.Context, old string) error {
 	if err := e.current.retire(ctx, old); err != nil {
 		return err
 	}
