@@ -4,12 +4,14 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/muster-dev/muster/internal/testing/sandbox"
 	"github.com/muster-dev/muster/test/e2e/aws"
@@ -96,6 +98,23 @@ func (c *cluster) slowDownCloud() {
 // by default comes up to 15 minutes later. The other scenarios have that default.
 func withFrequentBackups(s clusterSpec) clusterSpec {
 	s.flags = append(slices.Clone(s.flags), "--set=spec.etcdClusters[*].manager.backupInterval=30s")
+	return s
+}
+
+// shortSoak is about as long as a worker's drain takes anyway.
+const shortSoak = 15 * time.Second
+
+// soakFlags shorten the soak, in which a scenario would only wait for five minutes.
+func (s clusterSpec) soakFlags() []string {
+	if s.hasDefaultSoak {
+		return nil
+	}
+	return []string{"--soak=" + cmp.Or(s.soak, shortSoak).String()}
+}
+
+// withDefaultSoak is for the scenarios that type README's commands without flags, or whose time is compared with that of kOps's guide.
+func withDefaultSoak(s clusterSpec) clusterSpec {
+	s.hasDefaultSoak = true
 	return s
 }
 

@@ -39,7 +39,7 @@
 // # Scenarios
 //
 // scenarios_test.go says which command runs each scenario, and results.tsv of package tested says when each last passed.
-// A name ends with the number of control-plane nodes. These run the real Cilium:
+// A name ends with the number of control-plane nodes, except soak-4. These run the real Cilium:
 //
 //   - default: gossip to None up to the last step that allows a rollback, and that rollback.
 //   - loaded: the same with private subnets, a bastion, Cluster Autoscaler, a warm pool with its lifecycle hook, and IAM roles for
@@ -50,7 +50,7 @@
 //   - then-1.37: migrate, and the upgrade to kOps 1.37 by the command on its last screen. guide-1.37 is guide, and kops reconcile with kOps 1.37.
 //   - direct-1.37: migrate with --to-kops 1.37. Its variants start from hybrid, roll back as default does, use Terraform, or are a sweep.
 //   - applications: a pod without a controller and a label that was set by hand are named before step 1. The next pods of eight
-//     applications lack an image, a ConfigMap, a Secret, a ServiceAccount or admission. Within three minutes of the drain's start one
+//     applications lack an image, a ConfigMap, a Secret, a ServiceAccount or admission. Within three minutes of the first move one
 //     stop names them all, also after a retry, and their pods are as they were. After the fixes, a Deployment crashes 30 s after each
 //     start on the new worker, and is ready on an old one within a minute of its second crash. After its fix, the run finishes. A Job
 //     that would not run again completes on its cordoned node. --ignore-pod gives up the pod without a controller, and a leader whose
@@ -72,6 +72,8 @@
 //   - kubenet-1.31: the cluster at the end of the upgrade path, with kOps 1.35, Kubernetes 1.31, etcd 3.5 and containerd 1.7. It has kubenet, a
 //     Classic Load Balancer, and the names and leftovers of kOps 1.25. It migrates as classic-3 does.
 //   - light: default with Cluster Autoscaler and one worker.
+//   - soak-4: four workers, and one control-plane node. The only pod of a Deployment on the last worker crashes 30 s after each start on a
+//     new one. The run stops, the pod is ready on an old worker within a minute of its second crash, and after its fix the run finishes.
 //   - successor: the successor of the only control-plane node cannot boot, in five ways. The run stops, and the API stays up.
 //   - spare-volume: a copy of an etcd volume is refused before step 1, as a queued restore is, and stops the run before and after the
 //     termination of that node.
@@ -81,7 +83,7 @@
 //   - recover: a successor breaks after the old node is gone, and the commands of docs/guides/troubleshooting.md roll back from another
 //     machine. In recover-stuck no volume attaches to any instance, until etcd-manager gives up; the rollback says what helps. recover-etcd has the real Cilium.
 //   - hybrid: gossip to hybrid, then to None. A node's containerd then runs the agent's image, as it does after blockers.
-//   - rollback-canary, rollback-middle: a rollback after the first worker is replaced, or all of them.
+//   - rollback-canary, rollback-middle: a rollback after the canary has joined, or after all workers are replaced.
 //   - killed: the run is killed in the middle of each update and each replacement, and continued.
 //   - floating-ips: a cluster without a load balancer migrates with --endpoints list, and then loses a worker and its control-plane node.
 //   - blockers: two blockers are refused with nothing changed, and fixed by the printed commands; then gossip to None.

@@ -106,7 +106,7 @@ func (w *crashWatch) timeToPutBack() (time.Duration, error) {
 }
 
 // expectLateCrashPutBack continues until Muster asks about the application, and checks when that was back on an old worker. It then
-// fixes the application, and answers retry. The Job, which is still running, keeps the first old worker until then.
+// fixes the application, and answers retry. The soak, or a Job that is still running, keeps an old worker until then.
 func (d desk) expectLateCrashPutBack(term *ptytest.Session, watch *crashWatch) {
 	for {
 		line := term.Expect(anyQuestion + "|" + workloadQuestion)

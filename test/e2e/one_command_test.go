@@ -102,7 +102,7 @@ func migrateAndUpgrade(c *cluster) {
 	c.wantWithoutGossip(c.newKops())
 
 	m := c.measure("upgrade", func() {
-		term := ptytest.Start(c.T, laptop.shellCommand("exec "+upgrade))
+		term := ptytest.Start(c.T, laptop.typeMigrate(upgrade))
 		laptop.keepScreen(term)
 		laptop.answerToTheEnd(term, laptop.validateIfAsked)
 		laptop.wantOnlyUsualQuestions(term)
@@ -242,6 +242,11 @@ func (d desk) shellCommand(line string) *exec.Cmd {
 	cmd := d.command("/bin/sh", "-c", line)
 	cmd.Env, cmd.Dir = d.env, d.home
 	return cmd
+}
+
+// typeMigrate returns a muster migrate that Muster has printed, with the scenario's soak.
+func (d desk) typeMigrate(printed string) *exec.Cmd {
+	return d.shellCommand("exec " + printed + " " + strings.Join(d.soakFlags(), " "))
 }
 
 // A desk is an operator's machine, with nothing in PATH but Muster, one kOps and perhaps kubectl. Muster downloads each other kOps

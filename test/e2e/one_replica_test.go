@@ -21,7 +21,7 @@ func compareMovesOfOneReplica(c *cluster) {
 	c.must(c.checkReadyPods(map[string]int{"web": 1}))
 
 	steps := c.plan("none")
-	ours := c.measureMove("muster", func() { c.runUntil(slices.Index(steps, "canary") + 1) })
+	ours := c.measureMove("muster", func() { c.runUntil(slices.Index(steps, "roll-workers") + 1) })
 	c.wantUndisturbed(ours, 0, 1)
 	c.wantNoTemporaryPods()
 

@@ -43,7 +43,7 @@ func (c *cluster) addSSHKey() {
 func rollBackAndMigrate(c *cluster) {
 	workers, pending := len(c.workerImages), c.pendingTasks(kops135)
 	c.plan("none") // for the downtime that it announces
-	c.wantUndisturbed(c.measure("forward", func() { c.runToApproval("migrate") }), 0, workers)
+	c.wantUndisturbed(c.measure("forward", func() { c.runToApproval("migrate", c.soakFlags()...) }), 0, workers)
 	c.wantUndisturbed(c.measure("rollback", func() { c.runToApproval("rollback") }), 0, workers)
 	c.wantAsBefore(pending)
 
@@ -53,7 +53,7 @@ func rollBackAndMigrate(c *cluster) {
 	dryRun := c.output(muster, "migrate", "--dry-run", "--kops", kops136, "--kops-before", kops135)
 	newRun := regexp.MustCompile(`--run \w+`).FindString(dryRun) // --yes alone does not undo a rollback
 	c.wantUndisturbed(c.measure("migrate", func() {
-		for c.runToApproval("migrate", strings.Fields(newRun)...) {
+		for c.runToApproval("migrate", append(strings.Fields(newRun), c.soakFlags()...)...) {
 			c.run(muster, "approve")
 		}
 	}), c.controlPlaneNodes, workers)

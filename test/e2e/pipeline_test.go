@@ -16,7 +16,7 @@ func (c *cluster) runMigrate(flags ...string) (code int, output string) {
 }
 
 func (c *cluster) migrateCommand(flags ...string) *exec.Cmd {
-	return c.command(muster, slices.Concat([]string{"migrate", "--yes", "--kops", c.newKops(), "--kops-before", c.oldKops()}, checkFlags(), flags)...)
+	return c.command(muster, slices.Concat([]string{"migrate", "--yes", "--kops", c.newKops(), "--kops-before", c.oldKops()}, checkFlags(), c.soakFlags(), flags)...)
 }
 
 var (

@@ -7,9 +7,20 @@ import (
 	"strings"
 )
 
-// rollBackFromTheCanary rolls back while an instance group has both an old worker and a new one.
 func rollBackFromTheCanary(c *cluster) {
-	c.rollBackAfter(slices.Index(c.plan("none"), "canary")+1, 0, 1)
+	c.launchCanaryAndRollBack()
+	c.wantRolledBack()
+}
+
+// launchCanaryAndRollBack rolls back while the canary runs beside all old workers. It is then the only instance to be terminated.
+func (c *cluster) launchCanaryAndRollBack() {
+	steps, old := slices.Index(c.plan("none"), "canary")+1, c.running(worker)
+	c.wantUndisturbed(c.measure("forward", func() { c.runUntil(steps) }), 0, 0)
+	c.wantUndisturbed(c.measure("rollback", c.rollBack), 0, 1)
+
+	if now := c.running(worker); !slices.Equal(now, old) {
+		c.Errorf("the rollback has left %d workers, and not the %d old ones", len(now), len(old))
+	}
 }
 
 // rollBackFromTheMiddle rolls back once all workers are replaced, and the control plane is not.

@@ -74,10 +74,7 @@ func migrateByPrintedCommands(c *cluster) {
 
 // rollBackDrivingTerraform rolls back after the canary, and then applies what is left as docs/guides/terraform.md says.
 func rollBackDrivingTerraform(c *cluster) {
-	const canaries = 1
-	steps := slices.Index(c.plan("none"), "canary") + 1
-	c.wantUndisturbed(c.measure("forward", func() { c.runUntil(steps) }), 0, canaries)
-	c.wantUndisturbed(c.measure("rollback", c.rollBack), 0, canaries)
+	c.launchCanaryAndRollBack()
 	c.wantTerraformPlan("after the rollback", afterRollback)
 	c.wantRolledBack()
 	c.awaitSteady()

@@ -151,7 +151,7 @@ func migrateCopy(c *cluster) {
 	c.logf("$ %s", command)
 
 	m := c.measure("migrate", func() {
-		term := ptytest.Start(c.T, d.shellCommand("exec "+command))
+		term := ptytest.Start(c.T, d.typeMigrate(command))
 		d.answerToTheEnd(term, func(string) {})
 		d.wantOnlyUsualQuestions(term)
 	})
