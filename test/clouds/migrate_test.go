@@ -67,7 +67,7 @@ func (c *testCluster) migrateOnAzure(r matrix.Row) {
 	n := r.ControlPlaneNodes
 	c.upgradeAsPrinted()
 	if r.HybridFirst {
-		c.muster(done, "plan", "cluster", "--to=hybrid", "-o", "plan.yaml")
+		c.muster(done, "plan", "cluster", "--to=hybrid", shortSoak, "-o", "plan.yaml")
 		c.complete(append([]string{"reconcile"}, c.act("cluster", []string{"--plan=plan.yaml"})...))
 		c.rollBackAndMigrate(atNewControlPlaneNode, n+workers+2*(workers+1), workers+n)
 		return

@@ -17,6 +17,9 @@ import (
 // runFlags make a run act, and not wait for what fake nodes do at once.
 var runFlags = []string{"--yes", "--kops=" + kops136, "--min-ready=1s", "--post-drain-delay=0s", "--probe-interval=200ms"}
 
+// shortSoak is the flag that shortens the soak, which takes at least five minutes by default. It is a flag of the commands that plan.
+const shortSoak = "--soak=2s"
+
 // commandTimeout bounds one command of muster.
 const commandTimeout = 20 * time.Minute
 
@@ -73,7 +76,7 @@ const (
 
 // migrate, dryRun and rollback return the arguments of these commands.
 func (c *testCluster) migrate(more ...string) []string {
-	return c.act("migrate", slices.Concat(c.flags, more))
+	return c.act("migrate", slices.Concat(c.flags, []string{shortSoak}, more))
 }
 func (c *testCluster) dryRun() []string {
 	return slices.Concat([]string{"migrate", "--dry-run", "--kops=" + kops136, "--kops-before=" + c.oldKops}, c.flags)

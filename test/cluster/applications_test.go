@@ -61,7 +61,7 @@ func TestAPodWithoutAControllerIsDeletedOnlyAfterAnAnswer(t *testing.T) {
 	s.wantOutput(s.typeLine(0, "cat pods-shop.yaml"), "name: debug")
 	s.do(0, "migrate", "--dry-run", "--ignore-pod", "shop/pod/debug")
 
-	term := s.inTerminal(append([]string{"migrate"}, quickly...)...)
+	term := s.inTerminal(append([]string{"migrate"}, migrateQuickly...)...)
 	declineTheDirectWay(term, `^What shall Muster do\?`)
 	term.Type("delete\n")
 	term.Answer(`^Type the cluster's name`, s.name)

@@ -40,7 +40,7 @@ func TestPublicChartsMigrateWithFourQuestions(t *testing.T) {
 	c.wantFindings(plan)
 
 	// Only the first command has the flags. Any stop would have the exit code 1.
-	c.do(3, slices.Concat([]string{"migrate", "--yes", "--drain-timeout", "5m"}, flags, quickly)...)
+	c.do(3, slices.Concat([]string{"migrate", "--yes", "--drain-timeout", "5m"}, flags, migrateQuickly)...)
 	c.paste(0, c.do(0, "status"), "muster approve ")
 	c.do(3, "migrate", "--yes")
 	c.paste(0, c.do(0, "status"), "muster approve ")

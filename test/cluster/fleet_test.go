@@ -259,7 +259,7 @@ func TestFleetMovesAStoredClusterThroughItsOwnContext(t *testing.T) {
 	}
 	elsewhere := filepath.Join(t.TempDir(), "kubeconfig")
 	write(t, elsewhere, string(bytes.Replace(admin, []byte("current-context: "), []byte("current-context: not-"), 1)))
-	s.do(0, "fleet", "plan", "--no-probes", "-o", "waves.yaml")
+	s.do(0, "fleet", "plan", "--no-probes", shortSoak, "-o", "waves.yaml")
 	s.onlyReads("fleet", "reconcile", "--plan=waves.yaml")
 	c := s.muster(nil, "fleet", "reconcile", "--plan=waves.yaml", "--yes", "--kubeconfig", elsewhere, "--poll=200ms", "--interval=1s", "--min-ready=1s", "--post-drain-delay=100ms", "--probe-interval=100ms")
 	eventually(t, 5*time.Minute, "the first step is done", func(context.Context) error {

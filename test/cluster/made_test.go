@@ -81,14 +81,14 @@ func (s *setup) companyProfile() string {
 	return *made.InstanceProfile.Arn
 }
 
-// spotEnds: EC2 takes all old instances of a group away while the first is being replaced. The run goes on to its hold or its end.
+// spotEnds: EC2 takes all old instances of a group away while its canary is being launched. The run goes on to its hold or its end.
 func (s *setup) spotEnds(group string) {
 	s.Helper()
 	var ids []string
 	for _, i := range s.group(group).Living() {
 		ids = append(ids, i.ID)
 	}
-	c := s.runUntil(`(?m)^ +replace i-\w+ of ` + group)
+	c := s.runUntil(`(?m)^ +launch the successor of i-\w+ in ` + group)
 	if _, err := ec2.NewFromConfig(s.awsConfig()).TerminateInstances(s.Context(), &ec2.TerminateInstancesInput{InstanceIds: ids}); err != nil {
 		s.Fatal(err)
 	}

@@ -79,7 +79,7 @@ func TestManualRehearsesACluster(t *testing.T) {
 func TestManualMigratesAFleet(t *testing.T) {
 	fixture.UseRealKops(t)
 	r := newReader(t)
-	r.Run(0, "muster fleet plan --state s3://kops-state -o waves.yaml")
+	r.Run(0, "muster fleet plan --state s3://kops-state -o waves.yaml", withShortSoak)
 	r.Want(r.Run(0, "muster fleet reconcile --plan waves.yaml"), r.s.name)
 	if r.hasRun() {
 		t.Fatal("the dry run has started a run")

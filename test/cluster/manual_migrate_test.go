@@ -27,7 +27,7 @@ func TestManualMigratesACluster(t *testing.T) {
 	before := instances(r.s.observe().Cloud)
 
 	r.Want(r.Run(0, "muster migrate atlas.k8s.local --dry-run", previousKops), r.s.name)
-	r.Run(0, "muster plan cluster --to none -o plan.yaml")
+	r.Run(0, "muster plan cluster --to none -o plan.yaml", withShortSoak)
 	r.Run(0, "muster reconcile cluster --plan plan.yaml --kops ./kops-1.36")
 	if r.hasRun() {
 		t.Fatal("a dry run has started a run")

@@ -14,6 +14,9 @@ import (
 // shortWaits is added to the line that starts a run. The run remembers the flags, so later lines run as they are.
 var shortWaits = manual.Append("--interval 1s --min-ready 1s --post-drain-delay 100ms --probe-interval 100ms")
 
+// withShortSoak is added to the line that plans it.
+var withShortSoak = manual.Append(shortSoak)
+
 // withoutQuestions stands for the answers that muster migrate gets on a terminal, and previousKops for the download of kOps 1.35.
 var (
 	withoutQuestions = manual.Append("--yes")

@@ -262,7 +262,7 @@ func (s *setup) forwardToAPI(name string) {
 func (s *setup) migrateCopy(command string) {
 	before := instances(s.observe().Cloud)
 	s.typeLine(0, command+" --dry-run")
-	cmd := exec.Command("sh", "-c", "exec "+command)
+	cmd := exec.Command("sh", "-c", "exec "+command+" "+shortSoak)
 	cmd.Dir = s.dir
 	term := ptytest.Start(s.T, cmd)
 	s.confirmPlan(term)

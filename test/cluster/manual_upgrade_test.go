@@ -42,7 +42,7 @@ func TestManualUpgradesRollsBackAndUpgradesAgain(t *testing.T) {
 	s.wantOutput(s.typeLine(4, "muster migrate atlas.k8s.local --to-kops 1.37"), "coredns", "keep: true")
 
 	before := instances(s.observe().Cloud)
-	s.typeLine(3, upgrade+" --yes")
+	s.typeLine(3, upgrade+" --yes "+shortSoak)
 	s.approveTheControlPlane()
 	s.wantAllReplacedBy("1.37", before)
 	if s.addonImages() == migratedImages {
@@ -60,8 +60,8 @@ func TestManualUpgradesRollsBackAndUpgradesAgain(t *testing.T) {
 
 	before = instances(s.observe().Cloud)
 	upgrade = s.findUpgradeCommand(s.migrateCommand(0, "--accept=accept.yaml"))
-	run := s.newRunFlag(s.typeLine(4, upgrade+" --yes"))
-	s.typeLine(3, upgrade+" --yes "+run)
+	run := s.newRunFlag(s.typeLine(4, upgrade+" --yes "+shortSoak))
+	s.typeLine(3, upgrade+" --yes "+shortSoak+" "+run)
 	s.approveTheControlPlane()
 	s.wantOutput(oneLine(s.approveTheCleanup()), "uses DNS mode None with kOps 1.37", "The upgrade replaced 2 nodes")
 	s.wantAllReplacedBy("1.37", before)

@@ -135,7 +135,7 @@ var printedKopsCommands = regexp.MustCompile(`\S*kops\S* edit cluster .*? --yes`
 func (r row) migrateFlags() []string {
 	flags := []string{
 		"--kops-before", os.Getenv("KOPS_BEFORE"), "--to-kops", r.spec.LastKops,
-		"--interval", pollInterval.String(), "--min-ready", "1s", "--post-drain-delay", "0s", // fake nodes are ready at once
+		"--interval", pollInterval.String(), "--min-ready", "1s", "--post-drain-delay", "0s", shortSoak, // fake nodes are ready at once
 	}
 	if r.spec.Terraform {
 		flags = append(flags, r.terraformFlags()...)

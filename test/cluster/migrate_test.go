@@ -103,7 +103,7 @@ func TestMigrateInAPipeline(t *testing.T) {
 	s.wantExit(0, readOnly("migrate", "--dry-run"), "Not ready: the kubeconfig's user lacks permissions", "create on pods/eviction")
 	s.wantExit(2, readOnly("migrate", "--yes"), "to drain nodes: patch on nodes; create on pods/eviction")
 	s.do(0, "audit", "cluster", "--fail-on", "blocker")
-	ready := s.do(0, "migrate")
+	ready := s.do(0, "migrate", shortSoak)
 	if steps := s.paste(0, ready, "muster migrate .* --dry-run"); !strings.Contains(steps, "--instance-group-roles=node") {
 		t.Error("the dry run with -v lacks kOps's commands")
 	}
@@ -141,7 +141,7 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	s.do(2, "status") // there is no run
 	first := s.do(0, "migrate")
 
-	term := s.inTerminal(append([]string{"migrate"}, quickly...)...)
+	term := s.inTerminal(append([]string{"migrate"}, migrateQuickly...)...)
 	s.confirmPlan(term)
 	term.Expect(`^step +5/`) // after the temporary changes, so there is something to undo
 	term.Type(ptytest.CtrlC)
@@ -158,7 +158,7 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	}
 	s.paste(4, first, "muster migrate .* --yes") // which was printed for the run that has ended
 
-	s.do(0, "plan", "cluster", "-o", "plan.yaml")
+	s.do(0, "plan", "cluster", shortSoak, "-o", "plan.yaml")
 	s.do(3, slices.Concat([]string{"reconcile", "cluster", "--plan", "plan.yaml", "--yes"}, quickly)...)
 	const approval = `^Replace the control plane\? \[yes/rollback/later\]`
 	term = s.inTerminal("migrate", "--yes") // which approves nothing

@@ -31,7 +31,7 @@ func (s *setup) startWithClusterCA() {
 func (s *setup) migrate(to cluster.DNSMode, mishaps ...func()) {
 	s.Helper()
 	before, joined := instances(s.observe().Cloud), s.booter.Joined()
-	s.do(0, "plan", "cluster", "--to", string(to), "-o", "plan.yaml")
+	s.do(0, "plan", "cluster", "--to", string(to), shortSoak, "-o", "plan.yaml")
 	for _, happen := range mishaps {
 		happen()
 	}

@@ -19,7 +19,7 @@ import (
 func (s *setup) migrateCommand(code int, args ...string) string {
 	s.Helper()
 	return s.wantExit(code, func() *command {
-		return s.muster(nil, slices.Concat([]string{"migrate", "--kops-before", os.Getenv("KOPS_BEFORE")}, args, quickly)...)
+		return s.muster(nil, slices.Concat([]string{"migrate", "--kops-before", os.Getenv("KOPS_BEFORE")}, args, migrateQuickly)...)
 	}, "").output()
 }
 

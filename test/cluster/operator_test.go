@@ -47,7 +47,7 @@ func TestAnOperatorWithSSOMigratesAndRollsBackInOneCommand(t *testing.T) {
 	account.policy = awstest.NewPolicyChecker(t, policy, account.emulator)
 	before := instances(s.observe().Cloud)
 
-	cmd := exec.Command(binaryPath("muster"), slices.Concat([]string{"migrate", "--kops-before", os.Getenv("KOPS_BEFORE")}, quickly)...)
+	cmd := exec.Command(binaryPath("muster"), slices.Concat([]string{"migrate", "--kops-before", os.Getenv("KOPS_BEFORE")}, migrateQuickly)...)
 	cmd.Dir, cmd.Env = s.dir, append(slices.Clip(laptop), "KUBECONFIG="+s.userWithPrintedRoles("operator", "--changes"))
 	term := ptytest.Start(t, cmd)
 	s.confirmPlan(term)

@@ -104,7 +104,7 @@ func TestEditsThatWereGivenUpAreRestoredOnAnotherMachine(t *testing.T) {
 
 // answerEverything gives one answer to every question, starts the migration, and returns the screen of its first approval.
 func (s *setup) answerEverything(answer string) string {
-	term := s.inTerminal(slices.Concat([]string{"migrate", "--kops-before", os.Getenv("KOPS_BEFORE")}, quickly)...)
+	term := s.inTerminal(slices.Concat([]string{"migrate", "--kops-before", os.Getenv("KOPS_BEFORE")}, migrateQuickly)...)
 	for !strings.HasPrefix(declineTheDirectWay(term, `^What shall Muster do|^Type the cluster's name`), "Type") {
 		term.Type(answer + "\n")
 	}

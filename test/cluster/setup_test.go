@@ -137,6 +137,12 @@ func (s *setup) environ() {
 // quickly are flags that shorten a run's pauses.
 var quickly = []string{"--interval", "1s", "--min-ready", "1s", "--post-drain-delay", "0s", "--probe-interval", "100ms"}
 
+// shortSoak is the flag that shortens the soak, which takes at least five minutes by default. It is a flag of the commands that plan.
+const shortSoak = "--soak=2s"
+
+// migrateQuickly are the flags of both kinds, for muster migrate.
+var migrateQuickly = append(slices.Clip(quickly), shortSoak)
+
 // acting returns the arguments of a muster reconcile that changes the cluster.
 func (s *setup) acting(args ...string) []string {
 	// A run would remember the short ones that some commands add.
