@@ -19,6 +19,7 @@ require (
 	github.com/aws/aws-sdk-go-v2/service/iam v1.72.6
 	github.com/aws/aws-sdk-go-v2/service/route53 v1.76.6
 	github.com/aws/aws-sdk-go-v2/service/s3 v1.119.7
+	github.com/aws/aws-sdk-go-v2/service/servicequotas v1.43.12
 	github.com/aws/aws-sdk-go-v2/service/sts v1.57.7
 	github.com/aws/smithy-go v1.34.0
 	github.com/aymanbagabas/go-udiff v0.4.2

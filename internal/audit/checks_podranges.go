@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/muster-dev/muster/internal/cluster/room"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -12,18 +13,8 @@ import (
 // its termination, which a surge puts off until the new one is ready.
 func checkPodRanges(in Input, r *Report) {
 	capacity := in.Inspection.Run.Capacity
-	whole, isUsed := in.podCIDR()
-	if capacity == nil || !isUsed {
-		return
-	}
-
-	taken, bits := 0, 0
-	for _, own := range in.Inspection.Run.PodRanges {
-		if whole.Contains(own.Addr()) {
-			taken, bits = taken+1, max(bits, own.Bits())
-		}
-	}
-	if taken == 0 || bits < whole.Bits() || taken < 1<<(bits-whole.Bits()) {
+	ranges := in.CountPodRanges(in.Inspection.Run.PodRanges)
+	if capacity == nil || !ranges.AreAllTaken() {
 		return // a single free range is enough, since each termination frees another
 	}
 
@@ -37,7 +28,8 @@ func checkPodRanges(in Input, r *Report) {
 		return
 	}
 
-	f := r.addFinding("MU711", "spec.podCIDR", "spec.podCIDR %s has %d ranges of /%d, and Nodes have all of them, so a new worker would get no addresses for its pods", whole, taken, bits)
+	f := r.addFinding("MU711", "spec.podCIDR", "spec.podCIDR %s has %d ranges of /%d, and Nodes have all of them, so a new worker would get no addresses for its pods",
+		ranges.CIDR, ranges.Taken, ranges.Bits)
 	f.Next = "remove a node, or replace the workers without a surge: " + shell.Chain(fixes...).String()
 }
 
@@ -49,6 +41,15 @@ func (in Input) hasLivingInstances(group string) bool {
 	}
 
 	return false
+}
+
+// CountPodRanges counts the ranges for pods, from the spec.podCIDR of the Nodes. It returns the zero value if the pods do not use them.
+func (in Input) CountPodRanges(ofNodes []netip.Prefix) room.PodRanges {
+	whole, isUsed := in.podCIDR()
+	if !isUsed {
+		return room.PodRanges{}
+	}
+	return room.CountPodRanges(whole, ofNodes)
 }
 
 // podCIDR returns the IPv4 network that is divided among the Nodes; false if the pods get their addresses in another way, as with Calico

@@ -38,6 +38,7 @@ var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
 	(*Cluster).inspectEtcdControl,
 	(*Cluster).inspectEtcdVolumes,
 	(*Cluster).inspectSubnets,
+	(*Cluster).inspectQuotas,
 	(*Cluster).inspectTerminationProtection,
 	(*Cluster).inspectInstanceSettings,
 	(*Cluster).noteUnreadableWorkloads,

@@ -2,6 +2,7 @@ package observe
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/audit"
@@ -10,28 +11,37 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
+const gapSubnets = "free IP addresses"
+
+var errNoSubnet = errors.New("no Auto Scaling group names a subnet")
+
 // inspectSubnets reads the free addresses on AWS, the only cloud on which a replacement surges.
 func (c *Cluster) inspectSubnets(ctx context.Context, from Sources) {
 	if c.Spec.Cloud != cluster.AWS || !c.Audit().NeedsMigration() {
 		return
 	}
-	const what = "free IP addresses"
-	lister, ok := from.Provider.(cloud.SubnetLister)
-	if !ok || c.Cloud == nil {
-		c.AddInspectionGap(what, "the cloud was not read")
+	if _, ok := from.Provider.(cloud.SubnetLister); !ok || c.Cloud == nil {
+		c.AddInspectionGap(gapSubnets, "the cloud was not read")
 		return
 	}
-	at := slices.IndexFunc(c.Cloud.Groups, func(g cloud.Group) bool { return len(g.Subnets) > 0 })
-	if at < 0 {
-		c.AddInspectionGap(what, "no Auto Scaling group names a subnet")
-		return
-	}
-	subnets, err := lister.Subnets(ctx, c.Cloud.Groups[at].Subnets[0])
+
+	subnets, err := c.readSubnets(ctx)
 	if err != nil {
-		c.AddInspectionGap(what, c.describeCloudError(err))
+		c.AddInspectionGap(gapSubnets, c.describeCloudError(err))
 		return
 	}
 	c.Inspection.Run.Capacity = &audit.Capacity{Subnets: subnets, Surge: c.maxSurgeByGroup()}
+}
+
+// readSubnets returns the subnets of the cluster's VPC.
+func (c *Cluster) readSubnets(ctx context.Context) ([]cloud.Subnet, error) {
+	lister, ok := c.provider.(cloud.SubnetLister)
+	at := slices.IndexFunc(c.Cloud.Groups, func(g cloud.Group) bool { return len(g.Subnets) > 0 })
+	if !ok || at < 0 {
+		return nil, errNoSubnet
+	}
+
+	return lister.Subnets(ctx, c.Cloud.Groups[at].Subnets[0])
 }
 
 // maxSurgeByGroup returns the maxSurge of the worker groups that a run replaces.

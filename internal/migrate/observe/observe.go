@@ -65,6 +65,7 @@ type Cluster struct {
 	Nodes map[string]cloudinit.Evidence
 	// Inspection is set by [Cluster.Inspect].
 	Inspection audit.Inspection
+	quotas     []cloud.VCPUQuota
 
 	store    store.Store
 	provider cloud.Provider // nil unless it has answered
@@ -313,6 +314,7 @@ func (c *Cluster) Problem(opts plan.Options) (plan.Problem, []plan.Fact, error) 
 		return problem, nil, err
 	}
 	problem.PreviousKops = c.Version
+	c.recordRoom(&problem)
 	problem.OwnCloudController = kops.InitializesNoNode(c.Spec.Cloud, c.Version) && c.Features.Spec.Cluster.At("cloudControllerManager", "image").IsSet()
 	if len(problem.Groups) == 0 {
 		return problem, nil, errors.New("no instance group of the cluster was found in the cloud")

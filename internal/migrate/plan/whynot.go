@@ -187,7 +187,7 @@ func Diff(a, b Plan) (lines []string) {
 	of("via", a.Problem.Via, b.Problem.Via)
 	of("endpoints", a.Problem.Endpoints, b.Problem.Endpoints)
 	of("temporary changes", !a.Problem.NoTemporaryChanges, !b.Problem.NoTemporaryChanges)
-	of("workers replaced at once", a.Problem.MaxWorkersAway(), b.Problem.MaxWorkersAway())
+	of("workers replaced at once", a.Problem.withoutRoom().MaxWorkersAway(), b.Problem.withoutRoom().MaxWorkersAway())
 	of("soak", FormatSoak(a.Problem.Soak()), FormatSoak(b.Problem.Soak()))
 	of("refused", a.Refused != nil, b.Refused != nil)
 	of("replacements per worker", a.Replaced.MaxPerWorker, b.Replaced.MaxPerWorker)
@@ -200,6 +200,15 @@ func Diff(a, b Plan) (lines []string) {
 	}
 
 	return append(lines, steps...)
+}
+
+// withoutRoom leaves out what changes with the account's other instances, and is read again by a run.
+func (p Problem) withoutRoom() Problem {
+	p.Groups = slices.Clone(p.Groups)
+	for n := range p.Groups {
+		p.Groups[n].Room = 0
+	}
+	return p
 }
 
 // diffSteps lists what is outside the longest common subsequence.

@@ -54,11 +54,14 @@ func NewPolicyChecker(t testing.TB, policy string, next http.Handler) *PolicyChe
 
 var signedService = regexp.MustCompile(`/([\w-]+)/aws4_request`)
 
-// actionOf returns the action of a request. CloudWatch and Route 53 have it in the path.
+// actionOf returns the action of a request. CloudWatch and Route 53 have it in the path, and Service Quotas in a header.
 func actionOf(r *http.Request, form url.Values) string {
 	switch service, last := signedService.FindStringSubmatch(r.Header.Get("Authorization"))[1], path.Base(r.URL.Path); service {
 	case "monitoring":
 		return "cloudwatch:" + last
+	case "servicequotas":
+		_, call, _ := strings.Cut(r.Header.Get("X-Amz-Target"), ".")
+		return "servicequotas:" + call
 	case "route53":
 		return "route53:" + map[string]string{"hostedzone": "ListHostedZones", "rrset": "ListResourceRecordSets"}[last]
 	default:

@@ -54,6 +54,10 @@ type FakeState struct {
 	// StrictCheck is true from TightenHealthCheck until RestoreHealthCheck.
 	StrictCheck bool `json:",omitempty"`
 
+	// Quota and Subnet limit how many instances can run. Only a test sets either.
+	Quota  *FakeQuota  `json:",omitempty"`
+	Subnet *FakeSubnet `json:",omitempty"`
+
 	TrueHealth bool `json:",omitempty"` // as the variable [TrueHealth]
 }
 
@@ -82,6 +86,8 @@ type FakeGroup struct {
 	// LaunchFailure keeps the group from launching instances, which it has tried FailedLaunches times. Only a test sets it.
 	LaunchFailure  string `json:",omitempty"`
 	FailedLaunches int    `json:",omitempty"`
+	// Refusal is why it lacks instances while the quota or the subnet has no room.
+	Refusal string `json:",omitempty"`
 }
 
 func (g FakeGroup) zone() string { return cmp.Or(g.Zone, "us-east-1a") }
@@ -152,6 +158,7 @@ func (p FakeAWS) Change(ctx context.Context, change func(*FakeState) error) erro
 		if err := change(&s); err != nil {
 			return nil, err
 		}
+		s.retryLaunches()
 		s.attachVolumes()
 		return json.Marshal(s)
 	})
@@ -197,7 +204,10 @@ func (s *FakeState) fill(name string) {
 		g.FailedLaunches++
 		return
 	}
-	for ; members < g.Size; members++ {
+	for g.Refusal = ""; members < g.Size; members++ {
+		if g.Refusal = s.whyNoRoom(); g.Refusal != "" {
+			return
+		}
 		s.start(*g)
 	}
 	for ; warm < g.Warm; warm++ {
@@ -294,12 +304,18 @@ func (s *FakeState) observe(g FakeGroup) (cloud.Group, error) {
 			Permissions: cmp.Or(g.OwnRole, roleOf(g, s.Cluster)), Older: len(g.Versions) - 1,
 		},
 	}
+	if s.Subnet != nil {
+		seen.Subnets = []string{subnetID}
+	}
 	for _, i := range s.Instances {
 		if i.Group != g.Name {
 			continue
 		}
 		have := cloud.Instance{ID: i.ID, Addr: addr(i.ID), Zone: g.zone(), State: "running", Generation: cloud.GenerationNew, Version: strconv.Itoa(i.Version), Detached: i.Detached}
 		have.Spot = g.Spot
+		if s.Subnet != nil {
+			have.AddressCount = s.Subnet.PerInstance
+		}
 		have.Detached = have.Detached || slices.Contains(g.Replacing, i.ID)
 		if i.Warm {
 			have.State = "warmed:stopped"

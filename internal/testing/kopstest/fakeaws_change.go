@@ -200,10 +200,14 @@ func (p FakeAWS) changeGroup(ctx context.Context, group string, change func(*Fak
 // LaunchFailure implements step.Machines.
 func (p FakeAWS) LaunchFailure(ctx context.Context, group string) (string, error) {
 	s, err := p.Read(ctx)
-	if err != nil || s.Groups[s.group(group)].FailedLaunches == 0 {
+	if err != nil {
 		return "", err
 	}
+
 	g := s.Groups[s.group(group)]
+	if g.FailedLaunches == 0 {
+		return g.Refusal, nil
+	}
 	return fmt.Sprintf("%s (attempt %d)", g.LaunchFailure, g.FailedLaunches), nil
 }
 

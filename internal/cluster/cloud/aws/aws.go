@@ -127,6 +127,7 @@ type Provider struct {
 	region  string
 	timeout time.Duration
 
+	config      aws.Config
 	credentials aws.CredentialsProvider
 	ec2         ec2API
 	autoscaling autoscalingAPI
@@ -155,6 +156,7 @@ func New(ctx context.Context, c Config) (*Provider, error) {
 		cluster:     c.Cluster,
 		region:      cfg.Region,
 		timeout:     cmp.Or(c.Timeout, defaultTimeout),
+		config:      cfg,
 		credentials: cfg.Credentials,
 		ec2:         ec2.NewFromConfig(cfg),
 		autoscaling: autoscaling.NewFromConfig(cfg),

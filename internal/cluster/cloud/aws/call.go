@@ -39,6 +39,7 @@ const (
 	getPolicy                 action = "iam:GetPolicy"
 	getPolicyVersion          action = "iam:GetPolicyVersion"
 	getProfile                action = "iam:GetInstanceProfile"
+	getQuota                  action = "servicequotas:GetServiceQuota"
 	getRolePolicy             action = "iam:GetRolePolicy"
 	listAttached              action = "iam:ListAttachedRolePolicies"
 	listRolePolicies          action = "iam:ListRolePolicies"
@@ -53,7 +54,7 @@ var permissions = map[action]string{
 	describeWarmPool:          "list the instances in warm pools",
 	describeImages:            "check that an AMI still exists, and read its operating system",
 	describeInstanceAttribute: "read termination protection, and the user data of instances whose launch template version is deleted, as Karpenter's are",
-	describeInstances:         "list instances, including detached ones and gossip seeds",
+	describeInstances:         "list instances, including detached ones and gossip seeds, and count the account's vCPUs",
 	describeTemplateVersions:  "read the user data of launch templates",
 	describeInterfaces:        "read the IP addresses of the NLB, and the Elastic IPs of instances",
 	describeRouteTables:       "find the routes that lead to an instance",
@@ -69,6 +70,7 @@ var permissions = map[action]string{
 	getPolicy:                 "find the current version of a managed policy",
 	getPolicyVersion:          "read the permissions of a managed policy",
 	getProfile:                "find the IAM role of an instance",
+	getQuota:                  "leave a tenth of the account's vCPU quota free; optional",
 	getRolePolicy:             "read the permissions of an IAM role",
 	listAttached:              "read the permissions of an IAM role",
 	listRolePolicies:          "read the permissions of an IAM role",

@@ -32,6 +32,8 @@ func TestThePermissionsAreTheCalls(t *testing.T) {
 	called["ec2:DescribeImages"] = true  // by Images, which is not part of an observation
 	called["ec2:DescribeSubnets"] = true // by Subnets, likewise
 	called["ec2:DescribeVolumes"] = true // by EtcdVolumes, likewise
+
+	called["servicequotas:GetServiceQuota"] = true // by VCPUQuotas, likewise
 	for _, action := range []string{"ec2:DescribeRouteTables", "route53:ListHostedZones", "route53:ListResourceRecordSets"} {
 		called[action] = true // by InstanceSettings, likewise
 	}

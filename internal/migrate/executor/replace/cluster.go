@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/room"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
@@ -48,6 +49,9 @@ type rollCluster struct {
 	rollingIn []string
 	// notices has what was seen of the workers' cordons, by instance ID.
 	notices map[string]notice
+	// room has the groups' limits for extra instances. isRoomDue makes the next observation read them.
+	room      map[string]room.Limit
+	isRoomDue bool
 }
 
 // Observe returns a snapshot of the instance groups, their instances and their Nodes for a rolling replacement.

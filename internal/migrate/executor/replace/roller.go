@@ -127,9 +127,10 @@ func (r *roller) prepareAndRoll(ctx context.Context) error {
 		}
 	}
 
+	r.cluster.isRoomDue = r.env.OnAWS() && !r.ControlPlane && !r.Canary // a canary goes alone
 	err := r.Roll.Run(ctx)
 	if err != nil {
-		return err
+		return withRoomAdvice(err)
 	}
 	return r.cluster.removeSurplus(ctx) // an old worker may have ended without Muster
 }

@@ -74,6 +74,7 @@ func (c *rollCluster) buildRollSnapshot(ctx context.Context, w step.Snapshot) (s
 		return s, nil, err
 	}
 	c.markSuccessors(ctx, s.Groups, inv)
+	c.addRoom(ctx, w, index, &s)
 	problem, err := c.successorProblem(ctx, inv, s.Groups)
 	if err != nil {
 		return s, nil, err

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cluster/room"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/timing"
@@ -75,7 +75,7 @@ func (e *Early) Launch(ctx context.Context, group, old string) (whyNot string, _
 	}
 	e.current = &succession{Config: e.Config, cloud: member.Cloud}
 	err = e.launchSuccessor(ctx, old)
-	if failed, ok := errors.AsType[*BootError](err); ok && lacksRoom(failed.launchFailure) {
+	if failed, ok := errors.AsType[*BootError](err); ok && room.IsLacking(failed.launchFailure) {
 		return "there is no room for both: " + failed.launchFailure, member.Cloud.Shrink(ctx)
 	}
 
@@ -139,18 +139,6 @@ func (e *Early) launchSuccessor(ctx context.Context, old string) error {
 	}
 
 	return &BootError{why: fmt.Sprintf("no successor of %s was launched within %s", old, humanize.Duration(e.BootTimeout))}
-}
-
-// lacksRoom reports whether a launch has failed for something that the termination of the old instance frees: a quota of the account, or
-// an address of the subnet (Auto Scaling User Guide, "Troubleshoot Amazon EC2 Auto Scaling: EC2 instance launch failures").
-func lacksRoom(launchFailure string) bool {
-	for _, limit := range []string{"vCPU limit", "instance limit", "Your quota allows", "free addresses"} {
-		if strings.Contains(launchFailure, limit) {
-			return true
-		}
-	}
-
-	return false
 }
 
 // Check fails unless the successor that [Early.Launch] has launched is going to take over.

@@ -1,0 +1,5 @@
+//go:build full
+
+package kopsexec_test
+
+const roomStride = 1
