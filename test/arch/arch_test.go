@@ -136,7 +136,7 @@ func TestNothingOfOursUsesTemplates(t *testing.T) {
 
 func TestPurePackagesDoNoIO(t *testing.T) {
 	pure := []string{
-		"cluster", "cluster/spec", "cluster/upgrade", "cluster/manifest", "disk/plaintext", "kops",
+		"cluster", "cluster/spec", "cluster/upgrade", "cluster/manifest", "cluster/room", "disk/plaintext", "kops",
 		"node/record", "node/endpoint", "node/identity", "humanize", "lists", "shell",
 		"audit", "audit/render", "audit/iam", "audit/iam/policy", "migrate/plan", "migrate/plan/problem", "migrate/show/explain", "migrate/plan/limit", "migrate/show/page", "migrate/plan/kopshook",
 		"migrate/plan/specchange", "migrate/change/drift", "migrate/plan/imagepin", "migrate/change/shown", "migrate/observe/webhooks", "trial",

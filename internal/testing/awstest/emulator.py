@@ -24,6 +24,7 @@ from moto.ec2.models.launch_templates import LaunchTemplate, LaunchTemplateVersi
 from moto.ec2.responses import EC2Response
 from moto.moto_server.werkzeug_app import DomainDispatcherApplication, create_backend_app
 from moto.s3.responses import S3Response
+from moto.servicequotas.models import ServiceQuotasBackend
 from werkzeug.serving import WSGIRequestHandler, make_server
 from werkzeug.wrappers import Request, Response
 
@@ -116,6 +117,14 @@ def delete_versions(self):
 
 
 EC2Response.delete_launch_template_versions = delete_versions
+
+
+def ample_quota(self, service_code, quota_code):
+    """moto has no quotas of EC2, and launches any number of instances."""
+    return {"ServiceCode": service_code, "QuotaCode": quota_code, "Value": 100000.0}
+
+
+ServiceQuotasBackend.get_service_quota = ample_quota
 
 
 conditional = threading.Lock()  # of a write to S3, whose version moto compares before it stores

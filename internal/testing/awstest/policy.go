@@ -82,6 +82,9 @@ func (p *PolicyChecker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 
 	call := iamtest.Call{Action: action, Resource: "*", Context: map[string]string{}}
+	if action == optionalAction && p.denies(w, call) {
+		return
+	}
 	if role := form.Get("RoleName"); role != "" {
 		call.Resource = "arn:aws:iam::123456789012:role/" + role
 	}
@@ -106,6 +109,20 @@ func (p *PolicyChecker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.check(call)
 	}
 	p.next.ServeHTTP(w, r)
+}
+
+// optionalAction is one that a policy may lack without failing the test.
+const optionalAction = "servicequotas:GetServiceQuota"
+
+// denies answers a call of a JSON API as AWS does, if the policy does not allow it.
+func (p *PolicyChecker) denies(w http.ResponseWriter, call iamtest.Call) bool {
+	if allowed, err := iamtest.Allows(p.policy, call); allowed || err != nil {
+		return false
+	}
+
+	w.WriteHeader(http.StatusBadRequest)
+	fmt.Fprintf(w, `{"__type":"AccessDeniedException","Message":"User is not authorized to perform: %s"}`, call.Action)
+	return true
 }
 
 // callOfS3 returns the call of a request that has the bucket in its path (Amazon S3 User Guide, "Required permissions for Amazon S3 API operations").

@@ -20,7 +20,7 @@ type history struct {
 	// shortSince holds, by group, since when it has lacked instances without launching any.
 	shortSince map[string]time.Time
 	// room holds, by group, how many extra instances it gets since the cloud has refused more. wasRefused is true once it has refused any.
-	room       map[string]int
+	room       map[string]shrunkRoom
 	wasRefused bool
 	// workers are those of the last snapshot, by ID. losses counts the ones that have ended without the roll since it last finished a
 	// replacement.
@@ -80,7 +80,7 @@ type replacement struct {
 func newHistory(now time.Time, unfinished []Replacement) *history {
 	h := &history{
 		instances: map[string]*instanceHistory{}, tainting: map[string]bool{}, tainted: map[string]bool{}, vacated: map[string]time.Time{},
-		launchedOutdated: map[string]int{}, shortSince: map[string]time.Time{}, room: map[string]int{}, progressed: now,
+		launchedOutdated: map[string]int{}, shortSince: map[string]time.Time{}, room: map[string]shrunkRoom{}, progressed: now,
 	}
 	for _, r := range unfinished {
 		h.replacements = append(h.replacements, &replacement{Replacement: r})
@@ -261,6 +261,7 @@ func (h *history) endAction(a action, succeeded bool, now time.Time) {
 func (h *history) finishReplacement(done *replacement, now time.Time) {
 	h.replacements = slices.DeleteFunc(h.replacements, func(r *replacement) bool { return r == done })
 	h.progressed, h.moved, h.losses = now, now, 0
+	h.growRoom(done.Group, now)
 }
 
 func (h *history) hasRunningActions() bool { return h.running > 0 }

@@ -18,6 +18,11 @@ const (
 	// launchPatience is how long a group may lack instances without launching any, until its launches count as refused. A group takes about a
 	// minute to notice a lost instance.
 	launchPatience = 2 * time.Minute
+	// A batch that has shrunk stays so for shrunkFor, and then doubles in each growthInterval until the cloud refuses again.
+	shrunkFor      = 15 * time.Minute
+	growthInterval = 4 * time.Minute
+	// ampleRoom is more than any group needs.
+	ampleRoom = 1 << 20
 )
 
 // onlyLaunches reports whether a group's canary ends with its launch. The pods move in the next roll, when all successors are there. If
@@ -68,7 +73,7 @@ func (v *view) pausesMidway() bool {
 type shrinkage struct {
 	group     string
 	instances []Instance
-	// room is how many extra instances the group gets from now on.
+	// room is how many extra instances the group gets for now.
 	room int
 	// why is the cloud's reason; empty if it is not known.
 	why string
@@ -125,10 +130,25 @@ func (r *Roll) shrink(ctx context.Context, s *shrinkage) error {
 	for _, id := range ids {
 		clear(r.history.instances[id].done)
 	}
-	r.history.room[s.group], r.history.progressed = s.room, time.Now()
+	r.history.room[s.group] = shrunkRoom{instances: s.room, growsAt: time.Now().Add(shrunkFor)}
+	r.history.progressed = time.Now()
 	r.history.shortSince[s.group] = time.Now() // the next observation may not show the change yet
 
 	return nil
+}
+
+// shrunkRoom is how many extra instances a group gets after a shrinkage.
+type shrunkRoom struct {
+	instances int
+	growsAt   time.Time
+}
+
+// growRoom lets a group try a larger batch, since a lack of capacity passes, and other groups give back their share of a quota. Only a
+// finished replacement leads here, so that a group that can launch nothing still runs into its deadline.
+func (h *history) growRoom(group string, now time.Time) {
+	if r, hasShrunk := h.room[group]; hasShrunk && !now.Before(r.growsAt) {
+		h.room[group] = shrunkRoom{instances: min(2*r.instances, ampleRoom), growsAt: now.Add(growthInterval)}
+	}
 }
 
 // isRefused reports whether the cloud has launched nothing for a group that lacks instances.

@@ -225,7 +225,7 @@ func (v *view) resolveLimits() {
 	}
 
 	for _, g := range v.groups {
-		g.budget = limits.Groups[g.Name].WithRoom(g.Room).WithRoom(v.history.room[g.Name])
+		g.budget = limits.Groups[g.Name].WithRoom(g.Room).WithRoom(v.history.room[g.Name].instances)
 		if g.ControlPlane {
 			g.budget = limit.Budget{Unavailable: 1}
 		}

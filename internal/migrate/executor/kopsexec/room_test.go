@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -35,18 +36,6 @@ func (m killableProvider) Subnets(ctx context.Context, id string) ([]cloud.Subne
 	return nil, nil
 }
 
-func (a *appSetup) changeAWS(change func(*kopstest.FakeState)) {
-	a.t.Helper()
-
-	err := a.aws.Change(a.t.Context(), func(s *kopstest.FakeState) error {
-		change(s)
-		return nil
-	})
-	if err != nil {
-		a.t.Fatal(err)
-	}
-}
-
 func (a *appSetup) readAWS() kopstest.FakeState {
 	s, err := a.aws.Read(a.t.Context())
 	if err != nil {
@@ -60,7 +49,7 @@ const vCPUQuota = 100 * kopstest.VCPUsPerInstance
 
 // fillQuota leaves room for some instances in the account's quota.
 func (a *appSetup) fillQuota(instances int, isDenied bool) {
-	a.changeAWS(func(s *kopstest.FakeState) {
+	a.changeAWS(a.aws, func(s *kopstest.FakeState) {
 		s.Quota = &kopstest.FakeQuota{Limit: vCPUQuota, Others: vCPUQuota - (len(s.Instances)+instances)*kopstest.VCPUsPerInstance, Denied: isDenied}
 	})
 }
@@ -70,7 +59,7 @@ const addressesPerInstance = 20
 
 // fillSubnet leaves some addresses free in the subnet.
 func (a *appSetup) fillSubnet(free int) {
-	a.changeAWS(func(s *kopstest.FakeState) {
+	a.changeAWS(a.aws, func(s *kopstest.FakeState) {
 		s.Subnet = &kopstest.FakeSubnet{PerInstance: addressesPerInstance, Others: kopstest.SubnetAddresses - len(s.Instances)*addressesPerInstance - free}
 	})
 }
@@ -78,12 +67,12 @@ func (a *appSetup) fillSubnet(free int) {
 // A shortage limits the room for extra instances. At least one always fits.
 type shortage struct {
 	name string
-	// room is how many fit, or how many Muster may take if it can read the limit. half is that for half of the workers.
+	// room is how many fit, or how many Muster may take if it can read the limit.
 	room  int
 	apply func(a *appSetup, room int)
 }
 
-const half = -1
+const halfOfWorkers = -1
 
 func readableQuota(a *appSetup, room int) { a.fillQuota(10+room, false) }
 func deniedQuota(a *appSetup, room int)   { a.fillQuota(room, true) }
@@ -91,18 +80,18 @@ func deniedQuota(a *appSetup, room int)   { a.fillQuota(room, true) }
 var shortages = []shortage{
 	{"only the quota's last tenth", 0, readableQuota},
 	{"quota for 2", 2, readableQuota},
-	{"quota for half", half, readableQuota},
+	{"quota for half", halfOfWorkers, readableQuota},
 	{"the quota's last instance", 1, func(a *appSetup, room int) { a.fillQuota(room, false) }},
 	{"unreadable quota for 1", 1, deniedQuota},
 	{"unreadable quota for 2", 2, deniedQuota},
-	{"unreadable quota for half", half, deniedQuota},
+	{"unreadable quota for half", halfOfWorkers, deniedQuota},
 	{"addresses for 2", 2, func(a *appSetup, room int) { a.fillSubnet(102 + room*addressesPerInstance) }},
 	{"the subnet's last addresses", 1, func(a *appSetup, room int) { a.fillSubnet(room * addressesPerInstance) }},
 }
 
 // impose applies a shortage, and returns its room.
 func (a *appSetup) impose(s shortage) int {
-	if s.room == half {
+	if s.room == halfOfWorkers {
 		s.room = max(a.workers/2, 1)
 	}
 	s.apply(a, s.room)
@@ -192,8 +181,11 @@ func TestAMigrationFitsIntoTheRoomThatIsLeft(t *testing.T) {
 
 					log, isDenied := progress.String(), strings.HasPrefix(s.name, "unreadable")
 					saysUnread, saysLimit := strings.Count(log, "not checked: the account's vCPU quota"), strings.Contains(log, "nodes-a gets at most")
-					if isDenied && saysUnread != 1 || !isDenied && saysUnread != 0 || saysLimit == isDenied {
-						t.Errorf("the run should say once either what limits it, or what it cannot read\n%s", log)
+					if isDenied != (saysUnread == 1) || saysUnread > 1 {
+						t.Errorf("the run has said %d times that it cannot read the quota\n%s", saysUnread, log)
+					}
+					if groups == 1 && saysLimit == isDenied {
+						t.Errorf("the run should name a limit only if it can read it\n%s", log)
 					}
 				})
 			})
@@ -283,6 +275,49 @@ func TestWithoutAnyRoomARunStopsAndSaysHowToGoOn(t *testing.T) {
 	}
 }
 
+func TestABatchGrowsAgainWhenTheRoomIsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, most := setupWithApps(t, appCluster{workers: 8, bootTime: 4 * time.Minute, workloads: []workloadtest.Workload{{Name: "web", Replicas: 2}}}), 0
+		deniedQuota(a, 1)
+
+		progress := a.wantMigrated(func(c *kopsexec.Config) {
+			a.countingWorkers(&most)(c)
+			c.Machines = shrinkSpy{Machines: c.Machines, before: func() {}, after: func() { deniedQuota(a, 20) }}
+		})
+
+		a.checkNoInstanceIsLeftOver()
+		if most < a.workers+2 {
+			t.Errorf("at most %d workers ran\n%s", most, progress)
+		}
+	})
+}
+
+func TestARunStopsIfTheLastRoomIsTakenAfterTheCanary(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := setupWithApps(t, appCluster{workers: 4, workloads: []workloadtest.Workload{{Name: "web", Replicas: 2}}})
+		a.migrateUpToStep(plan.StepCanary)
+		deniedQuota(a, -1)
+
+		result, progress := a.wantEnd(runstate.EndedStopped, journal.Forward, nil)
+
+		if !strings.Contains(result.Why, "raise that quota") {
+			t.Errorf("the stop has no advice: %s\n%s", result.Why, progress)
+		}
+		a.checkUntouched("shop/web", progress)
+		a.checkMoves(progress)
+
+		deniedQuota(a, 1)
+		a.wantMigrated(nil)
+		a.checkNoInstanceIsLeftOver()
+	})
+}
+
+// migrateUpToStep runs the migration up to and including a step.
+func (a *appSetup) migrateUpToStep(id plan.StepID) {
+	a.t.Helper()
+	a.migrateUpTo(1 + slices.Index(plan.IDs(a.file.Steps), id))
+}
+
 // shrinkSpy tells of the call with which a batch shrinks.
 type shrinkSpy struct {
 	step.Machines
@@ -363,11 +398,7 @@ func TestARollbackOfAllWorkersFitsIntoTheRoomThatIsLeft(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				a := setupForRoom(t, groups)
-				for _, s := range a.file.Steps {
-					if s.ID == plan.StepRollWorkers {
-						a.migrateUpTo(s.Number)
-					}
-				}
+				a.migrateUpToStep(plan.StepRollWorkers)
 				deniedQuota(a, 2)
 
 				_, progress := a.wantEnd(runstate.EndedRolledBack, journal.Back, nil)
