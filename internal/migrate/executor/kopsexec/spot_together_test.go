@@ -104,6 +104,17 @@ func TestAnInterruptionStopsNoGroupWhoseSuccessorsStartTogether(t *testing.T) {
 	}
 }
 
+// Both starts together take longer than --drain-timeout.
+func TestASlowPodGetsItsTimeAgainAfterAnInterruption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		search := workloadtest.Workload{Name: "search", Kind: workloadtest.StatefulSet, Replicas: 2, Startup: 10 * time.Minute}
+		s := setupWithSpot(t, appCluster{workers: 2, controlPlane: 1, workloads: []workloadtest.Workload{search}})
+
+		api := s.whenPilotHasMoved(s, search.Key(), 8*time.Minute, func(id string) { s.interrupt(id, drained) })
+		s.run(runstate.EndedDone, reconcile.Config{}, api)
+	})
+}
+
 func TestASuccessorThatCannotBeReplacedLeavesAWayOnAndBack(t *testing.T) {
 	for name, test := range map[string]struct {
 		when      moment

@@ -74,6 +74,9 @@ func (d *decider) judge(c *clock, h wait) judgedWait {
 	c.Troubled = t.kind != noTrouble
 
 	c.Since, c.TroubleSince = cmp.Or(c.Since, d.now), cmp.Or(c.TroubleSince, d.now)
+	if h.pod != nil && d.isDisplaced(h.pod) { // it has had to start again
+		c.Since = later(c.Since, h.pod.firstSeen)
+	}
 	if h.paused || h.causedElsewhere {
 		c.Since = time.Time{}
 	}
