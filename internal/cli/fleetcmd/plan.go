@@ -98,10 +98,7 @@ func (o *planOptions) planAndWriteWaves(ctx context.Context, s console.Streams, 
 			return err
 		}
 	}
-
-	// A run counts the free quota for itself alone, and --max-nodes-away counts the nodes of each plan.
-	o.ask.KeepsKopsLimit = o.waves.Budget.Clusters > 1 || o.waves.Budget.NodesAway > 0
-
+	o.ask.KeepsKopsLimit = o.waves.Budget.KeepsKopsLimit()
 	found, err := o.planSelectedClusters(ctx, s, patterns)
 	if err != nil {
 		return err

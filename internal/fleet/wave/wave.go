@@ -45,6 +45,10 @@ type Budget struct {
 	Hours     Hours `yaml:"hours,omitempty"`     // in which actions begin
 }
 
+// KeepsKopsLimit reports whether the clusters are planned with [plan.Options.KeepsKopsLimit]. Runs in one account would each count its free
+// quota as their own, and a whole group of workers would not fit into NodesAway.
+func (b Budget) KeepsKopsLimit() bool { return b.Clusters > 1 || b.NodesAway > 0 }
+
 // Options say how clusters are arranged.
 type Options struct {
 	Budget   Budget

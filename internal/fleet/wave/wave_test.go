@@ -212,3 +212,15 @@ func TestAClusterCountsWithTheLimitOfItsRun(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAClusterThatSharesNothingLaunchesItsWorkersTogether(t *testing.T) {
+	c := &cluster.Cluster{Name: "a.k8s.local", Cloud: cluster.AWS, Groups: []cluster.Group{{Name: "a", Role: cluster.RoleNode, MinSize: 40}}}
+	for budget, want := range map[Budget]int{{Clusters: 1}: 40, {Clusters: 1, NodesAway: 2}: 1, {Clusters: 3}: 1} {
+		p := problem.FromSpec(c, kops.Release135, plan.Options{KeepsKopsLimit: budget.KeepsKopsLimit()})
+		m := Cluster{Name: c.Name, Plan: plan.NewFile(plan.Plan{Problem: p}, nil)}
+
+		if _, err := Arrange([]Cluster{m}, Options{Budget: budget}); err != nil || m.maxNodesAway() != want {
+			t.Errorf("%+v: counts with %d, want %d; error: %v", budget, m.maxNodesAway(), want, err)
+		}
+	}
+}
