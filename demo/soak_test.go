@@ -90,8 +90,7 @@ func TestThePrintedCommandEndsTheSoak(t *testing.T) {
 		}
 
 		p.wantText(showStatus, "--soak 0, set by", "impatience", "3 workers replaced")
-		p.wantText("report cluster "+clusterName, "--soak 0, set by", "impatience")
-		p.wantOutput("report cluster -o json "+clusterName, `"canary": true`)
+		p.wantOutput("report cluster -o json "+clusterName, "--soak 0, set by", "impatience", `"canary": true`)
 	})
 }
 

@@ -115,6 +115,8 @@ const KeptNodes = "nodes that already match the restored launch templates are ke
 // forRollback rewords a roll for a rollback, where many nodes may never have been replaced.
 func (p *Problem) forRollback(t Step) Step {
 	switch {
+	case t.ID.IsCanary() && p.LaunchesAnyTogether():
+		t.Title = "launch one worker in each instance group that has no old one left"
 	case t.ID.ReplacesAll(cluster.RoleNode):
 		t.Title = "replace the migrated workers, " + p.describePace()
 		t.how = p.replaceWorkersOnAWS()
