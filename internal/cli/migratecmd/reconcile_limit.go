@@ -65,8 +65,15 @@ func (o *limitOptions) parse(hasMaxAway bool) (err error) {
 		return console.Usagef("--max-away %q: %w, or spec", o.value, err)
 	}
 
-	o.value = o.amount.String()
 	return nil
+}
+
+// maxAway returns the value of --max-away as a run stores it.
+func (o *limitOptions) maxAway() string {
+	if o.amount.IsZero() {
+		return o.value
+	}
+	return o.amount.String()
 }
 
 func (o *limitOptions) changeLimits(ctx context.Context, at runState, w runstate.Request) (string, error) {
@@ -96,7 +103,7 @@ func (o *limitOptions) changeLimits(ctx context.Context, at runState, w runstate
 
 	err = at.updateControl(ctx, func(c *runstate.Control) {
 		if o.value != "" {
-			c.MaxAway = &runstate.MaxAwayRequest{Value: o.value, Request: w}
+			c.MaxAway = &runstate.MaxAwayRequest{Value: o.maxAway(), Request: w}
 		}
 		if o.soak != nil {
 			c.Soak = &runstate.SoakRequest{Seconds: int(o.soak.Seconds()), Request: w}
@@ -122,7 +129,7 @@ func (o *limitOptions) checkMaxAway(ctx context.Context, at runState) (message s
 
 	workers := p.SizeOf(cluster.RoleNode)
 	away := min(p.WithMaxAway(o.amount).MaxWorkersAway(), workers)
-	message = fmt.Sprintf("--max-away is now %s: up to %d of %d workers at a time, by the group sizes in the plan", o.value, away, workers)
+	message = fmt.Sprintf("--max-away is now %s: up to %d of %d workers at a time, by the group sizes in the plan", o.maxAway(), away, workers)
 
 	share := at.status.Control.Fleet
 	if share == nil || away <= share.Workers {
@@ -131,7 +138,7 @@ func (o *limitOptions) checkMaxAway(ctx context.Context, at runState) (message s
 
 	counted := fmt.Sprintf("fleet %s counts %s of %s against its --max-nodes-away", console.Cell(share.ID), console.Count(share.Workers, "worker", "workers"), at.status.Cluster)
 	if !o.force {
-		return "", console.Refusef("%s, and --max-away %s is %d; add --force to exceed the fleet's limit", counted, o.value, away)
+		return "", console.Refusef("%s, and --max-away %s is %d; add --force to exceed the fleet's limit", counted, o.maxAway(), away)
 	}
 
 	return message + "; warning: " + counted + ", and may now exceed it", nil

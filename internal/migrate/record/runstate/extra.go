@@ -12,7 +12,7 @@ import (
 // An old worker that is detached from its group runs beside its successor until it is terminated, or until a rollback attaches it again. It
 // outlasts the step that has detached it, the process, and an abort.
 
-// trackDetached updates p.detached with an entry that is about to be applied.
+// trackDetached updates p.Detached with an entry that is about to be applied.
 func (p *Position) trackDetached(f plan.File, e journal.Entry) error {
 	step := p.StepInProgress()
 	if step.Replaces() != cluster.RoleNode {
@@ -41,7 +41,7 @@ func (p *Position) trackDetached(f plan.File, e journal.Entry) error {
 		return err
 
 	case e.Kind == journal.Outcome && e.Action == "" && e.Result == ResultDone && step.ReplacesAll(cluster.RoleNode):
-		p.detached = nil
+		p.Detached = nil
 	}
 
 	return nil
@@ -56,8 +56,8 @@ func detachesSeveral(p plan.Problem, group string) bool {
 
 func (p *Position) addDetached(ids ...string) {
 	for _, id := range ids {
-		if !slices.Contains(p.detached, id) {
-			p.detached = append(slices.Clip(p.detached), id)
+		if !slices.Contains(p.Detached, id) {
+			p.Detached = append(slices.Clip(p.Detached), id)
 		}
 	}
 }
@@ -66,10 +66,10 @@ func (p *Position) addDetached(ids ...string) {
 func (p *Position) removeDetached(id string) {
 	isReplaced := slices.ContainsFunc(p.OpenReplacements(), func(a OpenAction) bool { return a.Node == id })
 
-	if at := slices.Index(p.detached, id); at >= 0 {
-		p.detached = slices.Concat(p.detached[:at], p.detached[at+1:])
-	} else if p.Pass.Direction == journal.Back && isReplaced && len(p.detached) > 0 {
-		p.detached = p.detached[1:] // the journal does not say which, and only their number is shown
+	if at := slices.Index(p.Detached, id); at >= 0 {
+		p.Detached = slices.Concat(p.Detached[:at], p.Detached[at+1:])
+	} else if p.Pass.Direction == journal.Back && isReplaced && len(p.Detached) > 0 {
+		p.Detached = p.Detached[1:] // the journal does not say which, and only their number is shown
 	}
 }
 
@@ -80,14 +80,14 @@ func (p *Position) applyCleanup(c *journal.Cleanup) {
 	}
 
 	if p.Pass.Direction == journal.Forward {
-		p.detached = nil
+		p.Detached = nil
 	}
 	p.addDetached(c.Detached...)
 }
 
 // ExtraInstances returns how many old workers run beside their successors. While a roll is in progress, and after its process was killed,
 // that is an estimate.
-func (p *Position) ExtraInstances() int { return len(p.detached) }
+func (p *Position) ExtraInstances() int { return len(p.Detached) }
 
 // describeExtraInstances returns "3 extra instances run". isKnown is false for an upper bound.
 func describeExtraInstances(n int, isKnown bool) string {

@@ -82,12 +82,12 @@ func (p *Position) nodesOf(f plan.File, role cluster.Role, observed []journal.Ma
 // countUnlistedSuccessors corrects the estimate of the migrated workers. The successors of the workers that the current step has detached
 // are not among p.Nodes. Those of the workers that an earlier step has detached are, so their terminations stand for no further one.
 func (p *Position) countUnlistedSuccessors() (n int) {
-	for _, id := range p.detached {
-		if !slices.Contains(p.detachedBefore, id) {
+	for _, id := range p.Detached {
+		if !slices.Contains(p.DetachedBefore, id) {
 			n++
 		}
 	}
-	for _, id := range p.detachedBefore {
+	for _, id := range p.DetachedBefore {
 		if p.Terminating[id] && p.BeforeUpdate[id] {
 			n--
 		}

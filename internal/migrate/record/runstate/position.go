@@ -56,10 +56,10 @@ type Position struct {
 	// Ended and Why are the last entry's result and reason, if it ended a run.
 	Ended, Why string
 
-	// detached has the IDs of the workers that run outside their groups; see [Position.ExtraInstances].
-	detached []string
-	// detachedBefore is what that was when p.Nodes were observed.
-	detachedBefore []string
+	// Detached has the IDs of the workers that run outside their groups; see [Position.ExtraInstances].
+	Detached []string
+	// DetachedBefore is what that was when p.Nodes were observed.
+	DetachedBefore []string
 }
 
 // Replay computes a run's progress (current step, unfinished actions) from its plan and journal. It is pure, and the
@@ -221,7 +221,7 @@ func (p *Position) applyBegun(f plan.File, e journal.Entry) error {
 		p.Facts = d.Facts
 	}
 	if d.Nodes != nil {
-		p.Nodes, p.LeftRunning, p.detachedBefore = d.Nodes, nil, p.detached
+		p.Nodes, p.LeftRunning, p.DetachedBefore = d.Nodes, nil, p.Detached
 	}
 	if d.Pass == 1 {
 		for _, m := range d.Nodes {
@@ -285,7 +285,7 @@ func (p *Position) finishStep(e journal.Entry) error {
 		delete(p.BeforeUpdate, id)
 	}
 	p.Begun, p.Open, p.Terminating, p.LeftRunning = false, nil, nil, nil
-	p.Completed, p.detachedBefore = append(p.Completed, s.ID), p.detached
+	p.Completed, p.DetachedBefore = append(p.Completed, s.ID), p.Detached
 	p.Pass.Done++
 	p.endStatesOfStep(e.Step)
 	p.Temporary = slices.DeleteFunc(slices.Clone(p.Temporary), func(b plan.Planned) bool { return b.IsEndedBy(s.ID) })
