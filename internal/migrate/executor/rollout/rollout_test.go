@@ -47,6 +47,7 @@ func TestAwait(t *testing.T) {
 		outdated     string
 		appliedAfter time.Duration
 		optional     bool
+		firstNodes   bool
 		waits        time.Duration
 		fails        bool
 	}{
@@ -54,13 +55,14 @@ func TestAwait(t *testing.T) {
 		"an add-on is never applied":               {outdated: "coredns.addons.k8s.io", waits: Patience},
 		"one that marks Nodes is applied late":     {outdated: "networking.cilium.io", appliedAfter: 10 * time.Minute, waits: 10 * time.Minute},
 		"one that marks Nodes is never applied":    {outdated: "networking.cilium.io", waits: Timeout, fails: true},
+		"no worker joins before Nodes are marked":  {outdated: "networking.cilium.io", appliedAfter: 10 * time.Minute, firstNodes: true, waits: 10 * time.Minute},
 		"a rollback goes on without it":            {outdated: "networking.cilium.io", optional: true, waits: Patience},
 		"dns-controller is left to its own checks": {outdated: "dns-controller.addons.k8s.io"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a, _ := newAddons(t)
-				a.Optional = tt.optional
+				a.Optional, a.FirstNodesSuffice = tt.optional, tt.firstNodes
 				record(t, a, tt.outdated, "old")
 				if tt.appliedAfter > 0 {
 					time.AfterFunc(tt.appliedAfter-time.Millisecond, func() { record(t, a, tt.outdated, "new") })
