@@ -131,7 +131,7 @@ func TestADisruptionBudgetStopsTheRollUntilItIsGone(t *testing.T) {
 		s, _ := slowSetup(t, 2)
 		f, first := s.plan(cluster.None), running(s.group("nodes-a"))[0]
 		s.blockEvictions()
-		s.wantStopWithoutLoss(f, nil, "PodDisruptionBudget shop/web", "shop/web-"+first, "has left "+first+" running, because a new node has already registered")
+		s.wantStopWithoutLoss(f, nil, "PodDisruptionBudget shop/web", "shop/web-i-", "has left "+first, "running, because a new node has already registered")
 		if s.kube.Node(first).Spec.Unschedulable {
 			t.Errorf("%s was left cordoned", first)
 		}

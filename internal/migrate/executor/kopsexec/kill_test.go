@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"net/netip"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -206,7 +209,15 @@ func (s *setup) journal() []string {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return killtest.Ended(killtest.Trace(r.Entries))
+	lines := killtest.Ended(killtest.Trace(r.Entries))
+
+	// Workers that are replaced together finish in any order.
+	replacesWorker := func(line string) bool { return strings.Contains(line, " roll-workers replace/") }
+	if first := slices.IndexFunc(lines, replacesWorker); first >= 0 {
+		slices.Sort(lines[first : first+lists.Count(lines, replacesWorker)])
+	}
+
+	return lines
 }
 
 // unkilled is how a migration on the fake AWS ends that nobody kills.

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/testing/killtest"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/workloadtest"
 )
 
@@ -266,4 +267,23 @@ func TestAProcessThatIsKilledAnywhereInTheWorkersRollGoesOnOrBack(t *testing.T) 
 			})
 		})
 	}
+}
+
+func TestARollbackLeavesNoWorkerOutsideAGroupThatHasShrunk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := setupWithApps(t, appCluster{workers: 3, workloads: bystanders(3)})
+		soakInterruptions["a pause"](a, 2*time.Minute)
+
+		// As an autoscaler does, which the fake AWS has no call for.
+		a.changeAWS(a.aws, func(state *kopstest.FakeState) {
+			state.Instances, state.Groups[1].Size = state.Instances[:len(state.Instances)-1], 2
+		})
+		time.Sleep(5 * time.Minute)
+
+		_, progress := a.wantEnd(runstate.EndedRolledBack, journal.Back, nil)
+		if workers := a.group("nodes-a").Living(); len(workers) != 2 || workers[0].Detached || workers[1].Detached {
+			t.Errorf("the group of 2 has %+v\n%s", workers, progress)
+		}
+		a.checkNothingIsLeft()
+	})
 }

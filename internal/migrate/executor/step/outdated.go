@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/kops"
@@ -59,7 +60,29 @@ func (e *Env) RollableInstances(g cloud.Group) []cloud.Instance {
 
 // MustReplace reports whether a step has to replace an instance, if that is of the step's role.
 func (e *Env) MustReplace(s plan.Planned, g cloud.Group, i cloud.Instance) bool {
+	return e.needsSuccessor(s, g, i) || e.isSurplus(s, g, i)
+}
+
+func (e *Env) needsSuccessor(s plan.Planned, g cloud.Group, i cloud.Instance) bool {
 	return e.IsOutdated(g, i) && !IsKept(s, g, i)
+}
+
+// isSurplus reports whether a worker is outside its group, which has no place left for it. A rollback attaches the original workers again,
+// but an autoscaler may have made their group smaller meanwhile.
+func (e *Env) isSurplus(s plan.Planned, g cloud.Group, i cloud.Instance) bool {
+	if !i.Detached || g.Karpenter || g.Role != cluster.RoleNode || s.ID.Replaces() != cluster.RoleNode {
+		return false
+	}
+
+	places := g.Desired
+	for _, other := range g.Living() {
+		comesFirst := !other.Detached || other.ID < i.ID
+		if comesFirst && !e.needsSuccessor(s, g, other) {
+			places--
+		}
+	}
+
+	return places <= 0
 }
 
 // IsKept reports whether a step of a rollback leaves an instance from before the run's update alone. That needs the instance to find the
