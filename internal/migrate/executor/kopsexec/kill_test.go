@@ -17,7 +17,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -214,7 +213,11 @@ func (s *setup) journal() []string {
 	// Workers that are replaced together finish in any order.
 	replacesWorker := func(line string) bool { return strings.Contains(line, " roll-workers replace/") }
 	if first := slices.IndexFunc(lines, replacesWorker); first >= 0 {
-		slices.Sort(lines[first : first+lists.Count(lines, replacesWorker)])
+		last := first
+		for replacesWorker(lines[last]) {
+			last++
+		}
+		slices.Sort(lines[first:last])
 	}
 
 	return lines

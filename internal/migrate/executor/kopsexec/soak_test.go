@@ -160,6 +160,7 @@ func (a *appSetup) rollBackWithoutLaunches() {
 	}
 	a.checkLimits(progress)
 	a.checkNothingIsLeft()
+	a.checkNoInstanceIsLeftOver()
 }
 
 func TestARunThatEndsDuringTheSoakGoesOnOrBack(t *testing.T) {
@@ -261,6 +262,7 @@ func TestAProcessThatIsKilledAnywhereInTheWorkersRollGoesOnOrBack(t *testing.T) 
 
 				a.checkLimits(progress)
 				a.checkNothingIsLeft()
+				a.checkNoInstanceIsLeftOver()
 				for _, w := range a.workloads {
 					a.checkWhole(w.Key(), progress)
 				}

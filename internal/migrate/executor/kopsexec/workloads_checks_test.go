@@ -112,7 +112,7 @@ func (a *appSetup) checkNoLoss(progress *trace, givenUp ...string) {
 		}
 
 		for _, key := range end.Overtaken {
-			if a.maxAway <= 1 && !slices.Contains(givenUp, key) {
+			if a.file.Problem.MaxWorkersAway() == 1 && !slices.Contains(givenUp, key) {
 				faults = append(faults, fmt.Sprintf("%s was drained before %s had its pods back", end.Node, key), a.apps.History(key))
 			}
 		}

@@ -49,6 +49,9 @@ func (d dice) cluster(seed int) appCluster {
 	if d.oneIn(4) {
 		c.maxAway = c.workers
 	}
+	if seed%3 != 2 {
+		c.maxAway = 0
+	}
 
 	return c
 }
@@ -367,6 +370,11 @@ func (a *appSetup) migrateRoughly(seed int) (reconcile.Result, *trace) {
 func TestHealthyWorkloadsStopNoMigration(t *testing.T) {
 	forEachSeed(t, healthySeeds, func(t *testing.T, seed int) {
 		a := setupWithApps(t, healthyCluster(seed))
+		if seed%7 == 4 && !a.noSurge {
+			a.rollBackDuringSoak(newDice(9000 + seed))
+			return
+		}
+		a.addHazard(seed)
 
 		result, progress := a.migrateRoughly(seed)
 
@@ -377,7 +385,27 @@ func TestHealthyWorkloadsStopNoMigration(t *testing.T) {
 
 		a.checkEnded(runstate.EndedDone, result, progress)
 		a.checkMoves(progress, agreed...)
+		a.checkNothingIsOver(progress)
 	})
+}
+
+// addHazard gives five of seven clusters with a surge something that launching many workers makes worse.
+func (a *appSetup) addHazard(seed int) {
+	hazards := map[int]func(dice){0: a.limitRoom, 1: a.addAutoscaler, 2: a.limitPulls, 3: a.interruptSpot, 6: a.limitRoom}
+	if add := hazards[seed%7]; add != nil && !a.noSurge {
+		add(newDice(9000 + seed))
+	}
+}
+
+// rollBackDuringSoak pauses a migration soon after its first drain has begun, and rolls it back.
+func (a *appSetup) rollBackDuringSoak(d dice) {
+	a.t.Helper()
+	soakInterruptions["a pause"](a, d.seconds(10, 180))
+
+	_, progress := a.wantEnd(runstate.EndedRolledBack, journal.Back, nil)
+	a.checkLimits(progress)
+	a.checkNothingIsLeft()
+	a.checkNoInstanceIsLeftOver()
 }
 
 // agreeToLackOfRoom continues in a full cluster without a surge, which cannot drain a node with two members of a quorum unless the operator
@@ -493,6 +521,9 @@ func TestAWorkloadThatCannotStartOnNewNodesStopsTheMigrationWithAllItsPods(t *te
 	forEachSeed(t, brokenSeeds, func(t *testing.T, seed int) {
 		c, o := brokenCluster(seed)
 		a := setupWithApps(t, c)
+		if seed%5 == 0 {
+			a.limitRoom(newDice(9000 + seed))
+		}
 
 		result, progress := a.migrateRoughly(seed)
 
@@ -513,5 +544,6 @@ func TestAWorkloadThatCannotStartOnNewNodesStopsTheMigrationWithAllItsPods(t *te
 		a.apps.DeleteBudget(victim)
 		_, progress = a.wantEnd(runstate.EndedDone, journal.Forward, ignoring(result.Stop.IgnorePods...))
 		a.checkMoves(progress, victim)
+		a.checkNoInstanceIsLeftOver()
 	})
 }

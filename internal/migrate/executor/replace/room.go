@@ -24,7 +24,7 @@ func (c *rollCluster) addRoom(ctx context.Context, w step.Snapshot, index step.N
 	}
 }
 
-// readRoom returns the limits of the groups. If something cannot be read, those of the plan apply too.
+// readRoom returns the limits of the groups. Those of the plan apply too, since the operator has agreed to no more.
 func (c *rollCluster) readRoom(ctx context.Context, w step.Snapshot, index step.NodeIndex) map[string]room.Limit {
 	var podRanges []netip.Prefix
 	for _, n := range index.All() {
@@ -34,10 +34,6 @@ func (c *rollCluster) readRoom(ctx context.Context, w step.Snapshot, index step.
 	}
 
 	limits, gaps := w.ReadRoom(ctx, podRanges)
-	if len(gaps) == 0 {
-		return limits
-	}
-
 	for _, gap := range gaps {
 		c.sup.Note("not checked: " + gap.String() + "; if AWS refuses a launch, Muster goes on with fewer instances at a time")
 	}
