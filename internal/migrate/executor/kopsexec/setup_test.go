@@ -48,6 +48,8 @@ type setup struct {
 	list       floatingip.Config
 	roles      *roleKeeper   // in front of kube; nil where no roles are written
 	poll       time.Duration // of executors; 0 means 250 ms
+	// hasApps is true if workloads run, whose plans have the default soak. The pods of other setups only stand still.
+	hasApps bool
 }
 
 // cloudOperator changes a cloud.
@@ -103,6 +105,10 @@ func (s *setup) plan(to cluster.DNSMode) plan.File {
 
 func (s *setup) planFor(a plan.Options) plan.File {
 	s.t.Helper()
+	if !s.hasApps {
+		a.Soak = cmp.Or(a.Soak, new(10*time.Second))
+	}
+
 	problem, facts, err := s.see().Problem(a)
 	if err != nil {
 		s.t.Fatal(err)

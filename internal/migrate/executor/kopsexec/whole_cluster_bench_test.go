@@ -98,7 +98,7 @@ func newWholeCluster(t *testing.T, workers int, v wholeVariant, pause time.Durat
 	w.slowDownKops()
 	w.bootSlowly(pause)
 
-	w.apps = workloadtest.Start(s.kube, c.seed, c.workloads...)
+	w.apps, w.hasApps = workloadtest.Start(s.kube, c.seed, c.workloads...), true
 	w.api, slow.onTermination = w.apps, w.apps.Terminate
 	if v.balancers {
 		w.api = addBalancer(w.appSetup, frontEnd{local: true, allGroups: true})

@@ -172,7 +172,7 @@ func (a *appSetup) startApps(booter *kopstest.Booter) {
 		a.slowBoots(a.bootTime)
 	}
 
-	a.apps = workloadtest.Start(a.kube, a.seed, a.workloads...)
+	a.apps, a.hasApps = workloadtest.Start(a.kube, a.seed, a.workloads...), true
 	switch {
 	case a.restricted:
 		a.apps.Forbid(workloadtest.RestrictedRole)
