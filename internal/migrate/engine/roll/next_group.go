@@ -94,7 +94,7 @@ func (s *groupScheduler) tryBeginReplacement(i *instanceView) bool {
 
 	surges := i.mayRunPods() && s.unmatched <= 0 && s.freeSurge > 0
 	switch {
-	case surges && s.all.detaching >= mostCalls:
+	case surges && (s.all.detaching >= mostCalls || s.count((*instanceView).isAboutToSucceed) > 0):
 		return false
 	case surges:
 		s.scheduleDetachment(i)

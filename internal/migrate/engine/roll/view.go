@@ -44,6 +44,13 @@ func (i *instanceView) isDetached() bool { return i.Detached || i.hasBegun(detac
 // mayRunPods reports whether the instance is a running node. Its pods may work although it fails validation.
 func (i *instanceView) mayRunPods() bool { return i.Node != nil && !i.Stopped }
 
+// isAboutToSucceed reports whether the instance waits outside its group, and can take another's place as soon as it has been validated. A
+// worker that was launched meanwhile would leave it without one.
+func (i *instanceView) isAboutToSucceed() bool {
+	works := i.isHealthy() || i.mayRunPods() && i.Node.AwaitsTest
+	return !i.Outdated && i.Detached && i.status == joining && works
+}
+
 // inProgress reports whether the instance's replacement has begun.
 func (i *instanceView) inProgress() bool {
 	return i.status == leaving || i.status != terminated && i.Outdated && i.isDetached() && !i.staysForNow
