@@ -5,7 +5,6 @@ package cluster
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -16,7 +15,7 @@ import (
 func TestARunThatIsKilledBesideAnEarlySuccessorContinuesAndRollsBack(t *testing.T) {
 	fixture.UseRealKops(t)
 	s := emptyAccount(t, "prod.k8s.local")
-	s.bootInterval = 2 * time.Second
+	s.bootInterval = slowPoll
 	s.createByKops(nil, "--zones=us-east-1c", "--control-plane-zones=us-east-1b,us-east-1c", "--node-count=1")
 	s.migrateUntil("roll-control-plane")
 	s.do(0, "approve")

@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -19,46 +20,63 @@ import (
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
-// The first run has the default soak, and is rolled back during it. The second one is rolled back after it has replaced the workers.
-func TestTwelveWorkersInThreeGroupsMigrateTogetherAndRollBack(t *testing.T) {
-	const workers = 12
+const twelveWorkers = 12
 
+// withTwelveWorkers returns a cluster that has them in three groups.
+func withTwelveWorkers(t *testing.T) *setup {
 	fixture.UseRealKops(t)
 	s := emptyAccount(t, "prod.k8s.local")
-	s.bootInterval = 2 * time.Second
-	s.createByKops(nil, "--zones=us-east-1c", "--node-count=12")
+	s.bootInterval = slowPoll
+	s.createByKops(nil, "--zones=us-east-1c", fmt.Sprint("--node-count=", twelveWorkers))
+
+	return s
+}
+
+func TestTwelveWorkersMigrateTogetherAndRollBack(t *testing.T) {
+	s := withTwelveWorkers(t)
 	original := instances(s.observe().Cloud)
 
-	run := s.startMigrate()
-	run.waitOutput(`soaks on the new workers until`)
-	s.wantInstances("during the soak", 1+2*workers, 0)
-	s.must(run.cmd.Process.Signal(os.Interrupt))
-	s.wantExit(130, func() *command { return run }, "")
-
-	s.rollBack()
-	s.wantInstances("after the rollback during the soak", 1+workers, workers)
-	if diff := cmp.Diff(original, instances(s.observe().Cloud), cmpopts.SortSlices(strings.Compare)); diff != "" {
-		t.Errorf("the instances (-before +after the rollback):\n%s", diff)
-	}
-	s.wantWorkersInTheirGroups()
-
-	s.migrateAgainUntil("roll-control-plane")
+	s.wantExit(3, func() *command { return s.startMigrate(shortSoak) }, "up to 12 at a time")
 	s.wantReplaced(original, cluster.RoleNode)
-	s.wantInstances("after the roll", 1+workers, 2*workers)
+	s.wantInstances("after the roll", 1+twelveWorkers, twelveWorkers)
 	s.wantWorkersInTheirGroups()
 
 	migrated := instances(s.observe().Cloud)
 	s.rollBack()
 	s.wantReplaced(migrated, cluster.RoleNode)
-	s.wantInstances("after the second rollback", 1+workers, 3*workers)
+	s.wantInstances("after the rollback", 1+twelveWorkers, 2*twelveWorkers)
 	s.wantWorkersInTheirGroups()
 	s.wantNothingToDo(s.kopsBefore)
 }
 
+func TestARollbackDuringTheSoakOfTwelveWorkersLaunchesNothing(t *testing.T) {
+	s := withTwelveWorkers(t)
+	original := instances(s.observe().Cloud)
+
+	run := s.startMigrate()
+	run.waitOutput(`soaks on the new workers until`)
+	s.wantInstances("during the soak", 1+2*twelveWorkers, 0)
+	s.must(run.cmd.Process.Signal(os.Interrupt))
+	s.wantExit(130, func() *command { return run }, "")
+
+	s.rollBack()
+	s.wantInstances("after the rollback", 1+twelveWorkers, twelveWorkers)
+	if diff := cmp.Diff(original, instances(s.observe().Cloud), cmpopts.SortSlices(strings.Compare)); diff != "" {
+		t.Errorf("the instances (-before +after the rollback):\n%s", diff)
+	}
+	s.wantWorkersInTheirGroups()
+	s.wantNothingToDo(s.kopsBefore)
+}
+
+// slowPoll is how often Muster and the fake nodes read a cloud with many instances or groups, for which the emulator is slow.
+const slowPoll = 3 * time.Second
+
 // startMigrate starts or continues a migration with the real kOps. Without a flag for it, a new run has the default soak.
 func (s *setup) startMigrate(flags ...string) *command {
 	s.Helper()
-	return s.muster(nil, slices.Concat([]string{"migrate", "--yes", "--kops-before", os.Getenv("KOPS_BEFORE")}, quickly, flags)...)
+	waits := []string{"--interval", slowPoll.String(), "--min-ready", "1s", "--post-drain-delay", "0s"}
+
+	return s.muster(nil, slices.Concat([]string{"migrate", "--yes", "--kops-before", os.Getenv("KOPS_BEFORE")}, waits, flags)...)
 }
 
 // wantInstances counts all instances of the account, also those that no group has.
