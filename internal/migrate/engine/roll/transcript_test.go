@@ -246,6 +246,14 @@ var startingClusters = map[string]struct {
 		w.machine("i-05").problem = "has a system-node-critical pod kube-system/ebs-csi-node that is pending"
 		w.at(41*time.Second, "the pod runs again", func() { w.machine("i-05").problem = "" })
 	}},
+	"rollback-to-young-workers": {together, []int{2}, func(w *fakeCluster) {
+		for _, id := range []string{"i-04", "i-05"} {
+			old, migrated := w.machine(id), w.newMachine(w.groups[3])
+			old.Outdated, old.Detached, old.Launched, old.problem = false, true, time.Now().Add(-time.Minute), untested
+			migrated.Outdated, migrated.joins = true, time.Now()
+		}
+		w.at(11*time.Second, "both pass their test", func() { w.machine("i-04").problem, w.machine("i-05").problem = "", "" })
+	}},
 	"rollback-of-a-broken-canary": {surge, []int{2}, func(w *fakeCluster) {
 		w.machine("i-04").Outdated, w.machine("i-04").Detached, w.machine("i-05").Outdated = false, true, false
 		broken := w.newMachine(w.groups[3])
