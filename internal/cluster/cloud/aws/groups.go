@@ -183,12 +183,12 @@ func (l *lookup) groupFromASG(g asgtypes.AutoScalingGroup) *group {
 
 	e := enlargementOf(g)
 	if len(e.old) > 0 {
-		out.Replacing, out.Min, out.Desired, out.Max = e.old, int(e.min), int(e.desired), int(e.max)
+		out.Replacing, out.Min, out.Desired, out.Max = wholeIDs(g, e.old), int(e.min), int(e.desired), int(e.max)
 	}
-	doubled := e.doubled(g)
+	doubled, active := e.counted(g), activeInstanceIDs(g)
 	for _, i := range g.Instances {
 		m := machineFromASGInstance(i)
-		m.Detached = m.Detached || slices.Contains(doubled, m.ID)
+		m.Detached = m.Detached || slices.Contains(doubled, shortID(m.ID)) && slices.Contains(active, m.ID)
 		out.machines = append(out.machines, m)
 	}
 	return out

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -42,7 +41,10 @@ type Operator struct {
 	cloudwatch  *cloudwatch.Client
 	route53     *route53.Client
 
-	enlarging sync.Mutex // serializes the changes of [tagReplacing]
+	resizings resizingQueue
+	// targetStates and classicMembers are for the workers that are deregistered together.
+	targetStates   sharedReads[*elbv2.DescribeTargetHealthOutput]
+	classicMembers sharedReads[*elb.DescribeInstanceHealthOutput]
 }
 
 // defaultPoll is the longest interval at which the effect of a change is polled.

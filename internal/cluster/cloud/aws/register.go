@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	elb "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancing"
@@ -58,9 +59,11 @@ func (o *Operator) Deregister(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
+	looked := time.Now()
 	for _, arn := range targets {
 		if err := o.await(ctx, "the load balancer stops sending to "+id, func(ctx context.Context) (bool, error) {
-			state, err := o.targetState(ctx, arn, id)
+			state, err := o.targetState(ctx, arn, id, looked)
+			looked = time.Now()
 			if gone := state == types.TargetHealthStateEnumUnused || state == ""; gone || state == types.TargetHealthStateEnumDraining {
 				return gone && err == nil, err
 			}
@@ -71,7 +74,8 @@ func (o *Operator) Deregister(ctx context.Context, id string) error {
 	}
 	for _, name := range classics {
 		if err := o.await(ctx, "the classic load balancer stops sending to "+id, func(ctx context.Context) (bool, error) {
-			in, err := o.isRegisteredWithClassic(ctx, name, id)
+			in, err := o.isRegisteredWithClassic(ctx, name, id, looked)
+			looked = time.Now()
 			return !in, err
 		}); err != nil {
 			return err
@@ -128,9 +132,11 @@ func (l *lookup) isOtherTargetGroup(arn string) bool {
 	})
 }
 
-// targetState returns the health of an instance in a target group; empty if it is not registered.
-func (o *Operator) targetState(ctx context.Context, arn, id string) (types.TargetHealthStateEnum, error) {
-	out, err := callUnrecorded(ctx, describeTargetHealth, arn, o.elbv2.DescribeTargetHealth, &elbv2.DescribeTargetHealthInput{TargetGroupArn: &arn})
+// targetState returns the health of an instance in a target group, as read after some time; empty if it is not registered.
+func (o *Operator) targetState(ctx context.Context, arn, id string, after time.Time) (types.TargetHealthStateEnum, error) {
+	out, err := o.targetStates.since(after, arn, func() (*elbv2.DescribeTargetHealthOutput, error) {
+		return callUnrecorded(ctx, describeTargetHealth, arn, o.elbv2.DescribeTargetHealth, &elbv2.DescribeTargetHealthInput{TargetGroupArn: &arn})
+	})
 	if errors.Is(err, cloud.ErrNotFound) { // an Auto Scaling group may still name a target group that is deleted
 		return "", nil
 	}
@@ -146,7 +152,7 @@ func (o *Operator) targetState(ctx context.Context, arn, id string) (types.Targe
 }
 
 func (o *Operator) deregisterTarget(ctx context.Context, targetGroupARN, instanceID string) error {
-	state, err := o.targetState(ctx, targetGroupARN, instanceID)
+	state, err := o.targetState(ctx, targetGroupARN, instanceID, time.Now())
 	if err != nil || state == "" || state == types.TargetHealthStateEnumDraining {
 		return err
 	}
@@ -155,8 +161,10 @@ func (o *Operator) deregisterTarget(ctx context.Context, targetGroupARN, instanc
 	return err
 }
 
-func (o *Operator) isRegisteredWithClassic(ctx context.Context, lbName, instanceID string) (bool, error) {
-	out, err := callUnrecorded(ctx, describeInstanceHealth, lbName, o.elb.DescribeInstanceHealth, &elb.DescribeInstanceHealthInput{LoadBalancerName: &lbName})
+func (o *Operator) isRegisteredWithClassic(ctx context.Context, lbName, instanceID string, after time.Time) (bool, error) {
+	out, err := o.classicMembers.since(after, lbName, func() (*elb.DescribeInstanceHealthOutput, error) {
+		return callUnrecorded(ctx, describeInstanceHealth, lbName, o.elb.DescribeInstanceHealth, &elb.DescribeInstanceHealthInput{LoadBalancerName: &lbName})
+	})
 	if errors.Is(err, cloud.ErrNotFound) {
 		return false, nil
 	}

@@ -2,48 +2,30 @@ package aws
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
+	"sync"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // This file launches the replacement of a worker that has to stay in its group's load balancers. Detaching it would deregister it at
 // once (Auto Scaling User Guide, "Detach or attach instances from your Auto Scaling group"), so the group is made larger instead.
 
-// tagReplacing saves a group's own sizes, followed by the IDs of the instances for each of which it has one instance more.
-const tagReplacing = "muster.dev/replacing"
+// maxDetach is how many instances one call can detach (Auto Scaling API Reference, DetachInstances).
+const maxDetach = 20
 
-// enlargement is the value of [tagReplacing].
-type enlargement struct {
-	sizes
-	old []string
-}
-
-func (e enlargement) String() string {
-	return fmt.Sprintf("%d %d %d %s", e.min, e.desired, e.max, strings.Join(e.old, " "))
-}
-
-// enlargementOf returns a group's own sizes, and the instances that its tag names. An autoscaler may have added to its size since.
-func enlargementOf(g types.AutoScalingGroup) enlargement {
-	var e enlargement
-	value, _ := groupTag(g, tagReplacing)
-	if _, err := fmt.Sscanf(value, "%d %d %d", &e.min, &e.desired, &e.max); err != nil {
-		return enlargement{sizes: sizesOf(g)}
-	}
-
-	e.old = strings.Fields(value)[3:]
-	e.desired = max(e.desired, sizesOf(g).desired-int32(len(e.old)))
-
-	return e
-}
-
-// doubled returns the instances for which a group really has one more. A process may have ended between the tag and the change of size.
-func (e enlargement) doubled(g types.AutoScalingGroup) []string {
-	active := activeInstanceIDs(g)
-	old := slices.DeleteFunc(slices.Clone(e.old), func(id string) bool { return !slices.Contains(active, id) })
+// counted returns the instances for which a group really has one more, its members first. A process may have ended between the change of
+// the tags and that of the size.
+func (e enlargement) counted(g types.AutoScalingGroup) []string {
+	active := lists.Map(activeInstanceIDs(g), shortID)
+	old := slices.Clone(e.old)
+	slices.SortStableFunc(old, func(a, b string) int { return lists.TrueFirst(slices.Contains(active, a), slices.Contains(active, b)) })
 	extra := max(int(sizesOf(g).desired-e.desired), 0)
 
 	return old[:min(len(old), extra)]
@@ -60,11 +42,73 @@ func (e enlargement) enlarged() sizes {
 }
 
 // AddReplacement makes a group launch one instance more, in place of an old one that stays in the group until
-// [Operator.RemoveSurplus].
-func (o *Operator) AddReplacement(ctx context.Context, group, old string) (err error) {
-	defer func() { err = wrap(err, "add a replacement for %s to %s", old, group) }()
-	o.enlarging.Lock()
-	defer o.enlarging.Unlock()
+// [Operator.RemoveSurplus]. Concurrent calls for a group share their requests, as do those of RemoveSurplus.
+func (o *Operator) AddReplacement(ctx context.Context, group, old string) error {
+	err := o.resizings.do(ctx, &resizing{group: group, old: old, adds: true}, o.addReplacements)
+	return wrap(err, "add a replacement for %s to %s", old, group)
+}
+
+// RemoveSurplus ends what [Operator.AddReplacement] has begun for an old instance, and otherwise changes nothing. It detaches
+// surplus, which is the old instance, its replacement, or empty if none was launched. It terminates nothing: a group that still has
+// too many instances keeps them.
+func (o *Operator) RemoveSurplus(ctx context.Context, group, old, surplus string) error {
+	err := o.resizings.do(ctx, &resizing{group: group, old: old, surplus: surplus}, o.removeSurpluses)
+	return wrap(err, "restore the size of %s", group)
+}
+
+// TerminateSurplus is [Operator.RemoveSurplus] for a replacement that has never become a node, or for an old instance that has ended, and
+// has the group terminate it.
+func (o *Operator) TerminateSurplus(ctx context.Context, group, old, surplus string) error {
+	err := o.resizings.do(ctx, &resizing{group: group, old: old, surplus: surplus, terminates: true}, o.removeSurpluses)
+	return wrap(err, "restore the size of %s", group)
+}
+
+// A resizing is one call of those three methods.
+type resizing struct {
+	group, old, surplus string
+	adds, terminates    bool
+
+	isDone bool
+	err    error
+}
+
+// A resizingQueue performs one batch of resizings at a time. Those that arrive meanwhile form the next.
+type resizingQueue struct {
+	working sync.Mutex // is held during a batch, and guards the results of all resizings
+
+	mu      sync.Mutex // guards waiting
+	waiting []*resizing
+}
+
+// do returns when a resizing has been performed, together with others of its group that also add, or also remove.
+func (q *resizingQueue) do(ctx context.Context, own *resizing, perform func(context.Context, string, []*resizing) error) error {
+	q.mu.Lock()
+	q.waiting = append(q.waiting, own)
+	q.mu.Unlock()
+
+	q.working.Lock()
+	defer q.working.Unlock()
+	if own.isDone {
+		return own.err
+	}
+
+	q.mu.Lock()
+	q.waiting = slices.DeleteFunc(q.waiting, func(r *resizing) bool { return r.isDone })
+	batch := slices.DeleteFunc(slices.Clone(q.waiting), func(r *resizing) bool { return r.group != own.group || r.adds != own.adds })
+	q.mu.Unlock()
+
+	err := perform(ctx, own.group, batch)
+	if ctx.Err() != nil {
+		batch = []*resizing{own} // the other callers may still want theirs
+	}
+	for _, r := range batch {
+		r.isDone, r.err = true, err
+	}
+
+	return err
+}
+
+func (o *Operator) addReplacements(ctx context.Context, group string, batch []*resizing) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 
@@ -74,41 +118,24 @@ func (o *Operator) AddReplacement(ctx context.Context, group, old string) (err e
 	}
 
 	e := enlargementOf(g)
-	if !slices.Contains(e.old, old) {
-		e.old = append(e.old, old)
+	e.old = e.counted(g)
+	for _, r := range batch {
+		if !slices.Contains(e.old, shortID(r.old)) {
+			e.old = append(e.old, shortID(r.old))
+		}
 	}
-	if err := o.saveEnlargement(ctx, group, e); err != nil {
+
+	if err := o.saveEnlargement(ctx, g, e); err != nil {
+		return err
+	}
+	if err := o.resize(ctx, group, e.enlarged()); err != nil {
 		return err
 	}
 
-	return o.resize(ctx, group, e.enlarged())
+	return o.awaitEnlargement(ctx, group, e)
 }
 
-// RemoveSurplus ends what [Operator.AddReplacement] has begun for an old instance, and otherwise changes nothing. It detaches
-// surplus, which is the old instance, its replacement, or empty if none was launched. It terminates nothing: a group that still has
-// too many instances keeps them.
-func (o *Operator) RemoveSurplus(ctx context.Context, group, old, surplus string) error {
-	return o.endEnlargement(ctx, group, old, surplus, func(ctx context.Context) error {
-		_, err := o.detachWithoutReplacement(ctx, group, []string{surplus})
-		return err
-	})
-}
-
-// TerminateSurplus is [Operator.RemoveSurplus] for a replacement that has never become a node, or for an old instance that has ended, and
-// has the group terminate it.
-func (o *Operator) TerminateSurplus(ctx context.Context, group, old, surplus string) error {
-	return o.endEnlargement(ctx, group, old, surplus, func(ctx context.Context) error {
-		_, err := change(ctx, o, terminateMember, surplus, o.autoscaling.TerminateInstanceInAutoScalingGroup,
-			&autoscaling.TerminateInstanceInAutoScalingGroupInput{InstanceId: &surplus, ShouldDecrementDesiredCapacity: new(true)})
-		return err
-	})
-}
-
-// endEnlargement restores a group's sizes. remove takes surplus out of the group, and decrements its desired size.
-func (o *Operator) endEnlargement(ctx context.Context, group, old, surplus string, remove func(context.Context) error) (err error) {
-	defer func() { err = wrap(err, "restore the size of %s", group) }()
-	o.enlarging.Lock()
-	defer o.enlarging.Unlock()
+func (o *Operator) removeSurpluses(ctx context.Context, group string, batch []*resizing) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*o.timeout)
 	defer cancel()
 
@@ -117,47 +144,109 @@ func (o *Operator) endEnlargement(ctx context.Context, group, old, surplus strin
 		return err
 	}
 	e := enlargementOf(g)
-	if !slices.Contains(e.old, old) {
+	if !slices.ContainsFunc(batch, func(r *resizing) bool { return slices.Contains(e.old, shortID(r.old)) }) {
 		return nil
 	}
 
-	active := activeInstanceIDs(g)
-	remaining := int32(len(active))
-	if slices.Contains(e.doubled(g), old) && slices.Contains(active, surplus) {
-		now := sizesOf(g)
-		if err := o.resize(ctx, group, sizes{min(now.min, now.desired-1), now.desired, now.max}); err != nil {
-			return err
+	e.old = e.counted(g)
+	remaining := activeInstanceIDs(g)
+	var removals []*resizing
+	for _, r := range batch {
+		at := slices.Index(e.old, shortID(r.old))
+		if at < 0 {
+			continue
 		}
-		if err := remove(ctx); err != nil {
-			return err
+
+		e.old = slices.Delete(e.old, at, at+1)
+		if member := slices.Index(remaining, r.surplus); member >= 0 {
+			remaining, removals = slices.Delete(remaining, member, member+1), append(removals, r)
 		}
-		remaining--
 	}
 
-	e.old = slices.DeleteFunc(e.old, func(id string) bool { return id == old })
+	// Below the number of its instances, the group would choose which to terminate.
 	to := e.enlarged()
-	to.desired = max(to.desired, remaining)
+	to.desired = max(to.desired, int32(len(remaining)))
 	to.max = max(to.max, to.desired)
+
+	if len(removals) > 0 {
+		withSurplus := to.desired + int32(len(removals))
+		if err := o.resize(ctx, group, sizes{to.min, withSurplus, max(to.max, withSurplus)}); err != nil {
+			return err
+		}
+		if err := o.removeMembers(ctx, g, removals); err != nil {
+			return err
+		}
+	}
+
 	if err := o.resize(ctx, group, to); err != nil {
 		return err
 	}
-
-	return o.saveEnlargement(ctx, group, e)
-}
-
-// saveEnlargement writes or deletes the tag, and waits for the result, on which the next change builds.
-func (o *Operator) saveEnlargement(ctx context.Context, group string, e enlargement) (err error) {
-	if len(e.old) == 0 {
-		err = o.untagGroup(ctx, group, tagReplacing)
-	} else {
-		err = o.tagGroup(ctx, group, tagReplacing, e.String())
-	}
-	if err != nil {
+	if err := o.saveEnlargement(ctx, g, e); err != nil {
 		return err
 	}
 
-	return o.awaitShown(ctx, "the group's tag", func(ctx context.Context) (bool, error) {
+	return o.awaitEnlargement(ctx, group, e)
+}
+
+// removeMembers takes the surplus instances out of a group, and decrements its desired size for each.
+func (o *Operator) removeMembers(ctx context.Context, g types.AutoScalingGroup, removals []*resizing) error {
+	group, isInService := aws.ToString(g.AutoScalingGroupName), map[string]bool{}
+	for _, i := range g.Instances {
+		isInService[aws.ToString(i.InstanceId)] = i.LifecycleState == types.LifecycleStateInService
+	}
+
+	var inService, pending []string
+	for _, r := range removals {
+		switch {
+		case r.terminates:
+			in := &autoscaling.TerminateInstanceInAutoScalingGroupInput{InstanceId: &r.surplus, ShouldDecrementDesiredCapacity: new(true)}
+			if _, err := change(ctx, o, terminateMember, r.surplus, o.autoscaling.TerminateInstanceInAutoScalingGroup, in); err != nil {
+				return err
+			}
+		case isInService[r.surplus]:
+			inService = append(inService, r.surplus)
+		default:
+			pending = append(pending, r.surplus)
+		}
+	}
+
+	for ids := range slices.Chunk(inService, maxDetach) {
+		if err := o.detachTogether(ctx, group, ids); err != nil {
+			return err
+		}
+	}
+
+	_, err := o.detachWithoutReplacement(ctx, group, pending)
+	return err
+}
+
+// detachTogether detaches instances that are in service, without replacement.
+func (o *Operator) detachTogether(ctx context.Context, group string, ids []string) error {
+	mark := &ec2.CreateTagsInput{Resources: ids, Tags: []ec2types.Tag{{Key: new(tagDetached), Value: &group}}}
+	if _, err := change(ctx, o, markInstance, group, o.ec2.CreateTags, mark); err != nil {
+		return err
+	}
+
+	in := &autoscaling.DetachInstancesInput{AutoScalingGroupName: &group, InstanceIds: ids, ShouldDecrementDesiredCapacity: new(true)}
+	out, err := change(ctx, o, detachInstances, group, o.autoscaling.DetachInstances, in)
+	if err != nil || len(ids) == 1 || len(out.Activities) > 0 {
+		return err
+	}
+
+	// The group has refused all, because one has left it meanwhile.
+	for _, id := range ids {
+		if err := o.tagAndDetach(ctx, group, id, true); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// awaitEnlargement waits until a group shows its new tags and sizes, on which the next change builds.
+func (o *Operator) awaitEnlargement(ctx context.Context, group string, e enlargement) error {
+	return o.awaitShown(ctx, "the group's tags and sizes", func(ctx context.Context) (bool, error) {
 		g, err := o.scalingGroup(ctx, group)
-		return slices.Equal(enlargementOf(g).old, e.old), err
+		return slices.Equal(enlargementOf(g).old, e.old) && sizesOf(g).min == e.enlarged().min, err
 	})
 }
