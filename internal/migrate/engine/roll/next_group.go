@@ -161,6 +161,8 @@ func (s *groupScheduler) continueReplacement(i *instanceView) (goesAlone bool) {
 	handsOver := s.all.needsHandover(i) && i.Node != nil
 	isEmpty := s.all.whySafeToTerminate(i) != ""
 	isDrained := i.hasDone(drain) && i.Node != nil && i.Node.Cordoned
+	// One whose successor waits outside the group is leaving from the start.
+	isUntouched := i.status == available || i.isHealthy() && !i.Node.Draining && !i.hasBegun(drain)
 
 	switch {
 	case i.running != "":
@@ -207,7 +209,7 @@ func (s *groupScheduler) continueReplacement(i *instanceView) (goesAlone bool) {
 	case s.all.isTainting():
 		// Its pods would move to outdated nodes that have no taint yet.
 
-	case s.budget.Together && s.all.holdsDrains && i.status == available:
+	case s.budget.Together && s.all.holdsDrains && isUntouched:
 		// Its pods move when all successors have joined.
 
 	default:
