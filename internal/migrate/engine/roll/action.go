@@ -73,7 +73,7 @@ func (a action) String() string {
 			return "preparing to drain " + id + ", which stays registered with its load balancers until it is terminated"
 		}
 		if a.instance.Balanced {
-			return "asking whether the load balancers of " + a.group + " need " + id
+			return "keeping " + id + " in the load balancers of " + a.group + " for as long as they need it"
 		}
 		return "deregistering " + id + " from its load balancers"
 	case launchSuccessor:

@@ -7,5 +7,6 @@ import "time"
 // These are samples of what FULL=1 runs: 50 seeds each, and a kill every 20 s.
 const (
 	trafficSeeds      = 1
+	trafficWorkers    = 15
 	trafficKillStride = 220 * time.Second
 )

@@ -57,7 +57,7 @@ type frontEnd struct {
 	denied bool
 }
 
-// balancedSetup is a cluster with a simulated load balancer, which counts the time in which it has no target that answers.
+// balancedSetup is a cluster with a simulated load balancer, which counts its healthy targets, and the time in which it has none.
 //
 // The Service controller registers every Node without the label that excludes it (k8s.io/cloud-provider v0.34.0,
 // controllers/service/controller.go). Auto Scaling registers the instances that it launches, and deregisters those that it detaches.
@@ -74,6 +74,11 @@ type balancedSetup struct {
 	failsNewTargets bool
 	original        []string
 	gap             time.Duration
+	// had is how many healthy targets it had at the start, and fewest the lowest number since, first at fewestAt.
+	had, fewest int
+	fewestAt    time.Time
+	// reads counts how often Muster has asked for the targets.
+	reads int
 }
 
 // setupWithBalancer returns a cluster whose load balancer has had its targets for an hour. Call it in a synctest bubble.
@@ -103,7 +108,8 @@ func addBalancer(a *appSetup, f frontEnd) *balancedSetup {
 			t.Fatal(err)
 		}
 	}
-	b.checkTargets(t.Context(), time.Now().Add(-time.Hour))
+	b.had = b.checkTargets(t.Context(), time.Now().Add(-time.Hour))
+	b.fewest = b.had
 
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -123,17 +129,24 @@ func (b *balancedSetup) sendRequests(ctx context.Context) {
 		case <-time.After(every):
 		}
 
-		isServed := b.checkTargets(ctx, time.Now())
+		healthy := b.checkTargets(ctx, time.Now())
+		if ctx.Err() != nil {
+			return
+		}
+
 		b.mu.Lock()
-		if !isServed && ctx.Err() == nil {
+		if healthy == 0 {
 			b.gap += every
+		}
+		if healthy < b.fewest {
+			b.fewest, b.fewestAt = healthy, time.Now()
 		}
 		b.mu.Unlock()
 	}
 }
 
-// checkTargets brings the targets up to date as of a time, and reports whether a healthy one answers.
-func (b *balancedSetup) checkTargets(ctx context.Context, now time.Time) (isServed bool) {
+// checkTargets brings the targets up to date as of a time, and returns how many are healthy.
+func (b *balancedSetup) checkTargets(ctx context.Context, now time.Time) (healthy int) {
 	state, _ := b.aws.Read(ctx) // it fails only when the test ends
 
 	hasPod := map[string]bool{}
@@ -169,7 +182,7 @@ func (b *balancedSetup) checkTargets(ctx context.Context, now time.Time) (isServ
 	}
 	b.registered, b.passing = registered, passing
 
-	return slices.ContainsFunc(b.targets(), func(t cloud.Target) bool { return t.Health == cloud.TargetHealthy })
+	return len(slices.DeleteFunc(b.targets(), func(t cloud.Target) bool { return t.Health != cloud.TargetHealthy }))
 }
 
 func (b *balancedSetup) isTarget(i kopstest.FakeInstance, node *corev1.Node) bool {
@@ -227,6 +240,8 @@ func (m balancedMachines) TargetsBehind(context.Context, string) ([]cloud.Target
 
 	m.b.mu.Lock()
 	defer m.b.mu.Unlock()
+	m.b.reads++
+
 	return []cloud.TargetGroup{{Name: "shop", Targets: m.b.targets()}}, nil
 }
 
@@ -239,11 +254,28 @@ func (m balancedMachines) Register(ctx context.Context, id string) error {
 }
 
 func (m balancedMachines) Detach(ctx context.Context, id string) error {
-	m.b.mu.Lock()
-	delete(m.b.byHand, id)
-	m.b.mu.Unlock()
-
+	m.b.leaveGroup(id)
 	return m.cloudOperator.Detach(ctx, id)
+}
+
+func (m balancedMachines) RemoveSurplus(ctx context.Context, group, old, surplus string) error {
+	state, err := m.b.aws.Read(ctx)
+	if err == nil && slices.Contains(state.Groups[1].Replacing, old) {
+		m.b.leaveGroup(surplus)
+	}
+
+	return m.cloudOperator.RemoveSurplus(ctx, group, old, surplus)
+}
+
+// leaveGroup deregisters an instance from its group's load balancer, so that its next registration takes the full time.
+func (b *balancedSetup) leaveGroup(id string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if b.ofGroup {
+		delete(b.byHand, id)
+		delete(b.registered, id)
+	}
 }
 
 // RoundTrip adds the Service to the cluster's API.
@@ -280,8 +312,21 @@ func (b *balancedSetup) wantEnd(ended string, direction journal.Direction) (reco
 	return b.appSetup.wantEnd(ended, direction, func(c *kopsexec.Config) { c.Kube = kubetest.ClientBy(b.t, "", b) })
 }
 
+// migrateThrough runs a number of the migration's steps.
+func (b *balancedSetup) migrateThrough(steps int) {
+	b.reconcileOnce(b.file, reconcile.Config{Gates: b.until(b.file, steps)}, func(c *kopsexec.Config) {
+		useDefaults(c)
+		c.Kube = kubetest.ClientBy(b.t, "", b)
+	})
+}
+
 // killAfter runs the migration in a process that is killed some time after it has had the first worker launched.
 func (b *balancedSetup) killAfter(d time.Duration) {
+	b.killWhen(func() bool { return len(b.group("nodes-a").Instances) > b.workers }, d)
+}
+
+// killWhen runs the migration in a process that is killed some time after a condition has become true.
+func (b *balancedSetup) killWhen(hasHappened func() bool, d time.Duration) {
 	ctx, die := context.WithCancel(b.t.Context())
 	fuse := &killtest.Fuse{At: 1 << 20, Kill: die}
 
@@ -289,7 +334,7 @@ func (b *balancedSetup) killAfter(d time.Duration) {
 	defer killer.Wait()
 	defer die()
 	killer.Go(func() {
-		for ctx.Err() == nil && len(b.group("nodes-a").Instances) == b.workers {
+		for ctx.Err() == nil && !hasHappened() {
 			time.Sleep(5 * time.Second)
 		}
 		time.Sleep(d)

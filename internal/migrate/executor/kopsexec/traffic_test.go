@@ -141,7 +141,7 @@ func TestARunStopsIfTheLoadBalancerDoesNotUseTheReplacement(t *testing.T) {
 				b.failNewTargets(true)
 
 				result, progress := b.wantEnd(runstate.EndedStopped, journal.Forward)
-				if !strings.Contains(result.Why, "has no healthy target but") || !strings.Contains(progress.String(), "waiting: the load balancer of") {
+				if !strings.Contains(result.Why, "has no healthy target in place of") || !strings.Contains(progress.String(), "waiting: the load balancer of") {
 					t.Errorf("%s\n%s", result.Why, progress)
 				}
 				b.checkGap(0, progress)
@@ -171,9 +171,6 @@ func TestAReplacementThatNeverJoinsLeavesTheOnlyWorkerInItsLoadBalancer(t *testi
 
 func TestARunDoesNotWaitForALoadBalancerWithoutGain(t *testing.T) {
 	for _, c := range []trafficCase{
-		{name: "other workers serve a Service", workers: 4, pods: ingressPods(2)},
-		{name: "other workers serve the group", workers: 4, pods: ingressPods(2), ofGroup: true},
-		{name: "other workers serve, unasked", workers: 4, pods: ingressPods(2), denied: true},
 		{name: "the only worker cannot surge", workers: 1, noSurge: true, pods: ingressOnEachNode},
 	} {
 		inBubble(t, c.name, func(t *testing.T) {

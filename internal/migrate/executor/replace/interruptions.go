@@ -59,6 +59,11 @@ func (w *guardedWorkers) Observe(ctx context.Context) (roll.Snapshot, error) {
 		return s, err
 	}
 
+	if !w.resizing.TryRLock() {
+		return s, nil // this may be the observation with which Attach confirms a termination
+	}
+	defer w.resizing.RUnlock()
+
 	for _, g := range w.last.Load().GroupsOf(cluster.RoleNode) {
 		for _, old := range g.Replacing {
 			if slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool { return i.ID == old }) {

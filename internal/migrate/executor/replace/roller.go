@@ -81,8 +81,7 @@ func (r *roller) Run(ctx context.Context) error {
 	}
 
 	err := r.prepareAndRoll(ctx)
-	needsNoCleanup := err == nil || errors.Is(err, roll.ErrPaused) && !errors.Is(err, roll.ErrPausedMidway)
-	if needsNoCleanup {
+	if !needsCleanup(err) {
 		r.unmarkIdleSuccessors(ctx)
 	}
 	if err == nil || r.env.OnAWS() {
@@ -129,10 +128,17 @@ func (r *roller) prepareAndRoll(ctx context.Context) error {
 
 	r.cluster.isRoomDue = r.env.OnAWS() && !r.ControlPlane && !r.Canary // a canary goes alone
 	err := r.Roll.Run(ctx)
-	if err != nil {
+	if needsCleanup(err) {
 		return withRoomAdvice(err)
 	}
-	return r.cluster.removeSurplus(ctx) // an old worker may have ended without Muster
+
+	// A canary leaves its old worker in the group, and an old worker may have ended without Muster.
+	return cmp.Or(r.cluster.removeSurplus(ctx), err)
+}
+
+// needsCleanup reports whether [roller.CleanUp] follows a roll that has ended with some result.
+func needsCleanup(err error) bool {
+	return err != nil && !errors.Is(err, roll.ErrPaused) || errors.Is(err, roll.ErrPausedMidway)
 }
 
 // awaitAddons waits until the add-ons are applied, and their rollouts are as far as the step needs them.

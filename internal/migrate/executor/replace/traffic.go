@@ -2,8 +2,6 @@ package replace
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -39,9 +37,13 @@ type guardedWorkers struct {
 
 	// late has the instances whose deregistration is left to their drain, by Node.
 	late sync.Map
+	// registered has the IDs of the up-to-date workers outside their groups that this roll has registered.
+	registered sync.Map
+	// resizing is held exclusively while instances are attached to a group, whose sizes are saved and restored for that.
+	resizing sync.RWMutex
 }
 
-// guardWorkers makes a roll of workers keep a healthy target in each load balancer.
+// guardWorkers makes a roll of workers keep the healthy targets of each load balancer.
 func (c *rollCluster) guardWorkers(config *roll.Config) {
 	settings := traffic.Config{
 		API: typed.Reader{Client: c.env.Kube}, Timeout: max(config.JoinTimeout, trafficTimeout),
@@ -95,42 +97,41 @@ func (w *guardedWorkers) groupOf(id string) cloud.Group {
 	return cloud.Group{}
 }
 
-// Detach has a replacement launched. The last healthy target of a group's load balancer stays in the group meanwhile.
+// Detach has a replacement launched. A worker stays in a group that has load balancers, which would otherwise deregister it at once.
 func (w *guardedWorkers) Detach(ctx context.Context, i roll.Instance) error {
 	if !i.Balanced {
 		return w.Cloud.Detach(ctx, i)
 	}
 
-	g := w.groupOf(i.ID)
-	mayLeave, _ := w.guard.TryDetach(ctx, i.ID) // the drain asks again, and reports an error that lasts
-	if mayLeave {
-		w.sup.Log(fmt.Sprintf("detaching %s from %s, whose load balancers do not depend on it", i.ID, g.Name))
-		return w.Cloud.Detach(ctx, i)
-	}
+	w.resizing.RLock()
+	defer w.resizing.RUnlock()
 
-	w.sup.Log(fmt.Sprintf("adding an instance to %s, so that %s gets traffic until the load balancers use another target", g.Name, i.ID))
-	return w.env.Machines.AddReplacement(ctx, g.ID, i.ID)
+	return w.env.Machines.AddReplacement(ctx, w.groupOf(i.ID).ID, i.ID)
 }
 
-// Deregister takes a worker out of its group's load balancers, or leaves that to [guardedWorkers.Drain].
+// Deregister leaves it to [guardedWorkers.Drain] to take a worker out of its group's load balancers, unless it has no Node.
 func (w *guardedWorkers) Deregister(ctx context.Context, i roll.Instance, log func(string)) error {
 	if !i.Balanced {
 		return w.Cloud.Deregister(ctx, i, log)
 	}
-
-	mayLeave, _ := w.guard.TryLeaveGroup(ctx, i.ID) // the drain asks again, and reports an error that lasts
-	if mayLeave || i.Node == nil {
+	if i.Node == nil {
 		return w.leaveGroup(ctx, i, log)
 	}
 	w.late.Store(i.Node.Name, i)
 
-	// A stop may have left the replacement outside the group, where nothing else registers it.
+	// A stop may have left replacements outside the group, where nothing else registers them.
 	g := w.groupOf(i.ID)
 	for _, other := range g.Living() {
-		if other.Detached && !w.env.MustReplace(w.step, g, other) {
-			if err := w.Cloud.Register(ctx, roll.Instance{ID: other.ID}); err != nil {
-				return err
-			}
+		if !other.Detached || w.env.MustReplace(w.step, g, other) {
+			continue
+		}
+		if _, isRegistered := w.registered.LoadOrStore(other.ID, true); isRegistered {
+			continue
+		}
+
+		if err := w.Cloud.Register(ctx, roll.Instance{ID: other.ID}); err != nil {
+			w.registered.Delete(other.ID)
+			return err
 		}
 	}
 
@@ -139,17 +140,25 @@ func (w *guardedWorkers) Deregister(ctx context.Context, i roll.Instance, log fu
 
 func (w *guardedWorkers) leaveGroup(ctx context.Context, i roll.Instance, log func(string)) error {
 	log("deregistering " + i.ID + " from its load balancers")
-	if err := w.env.Machines.RemoveSurplus(ctx, w.groupOf(i.ID).ID, i.ID, i.ID); err != nil {
+	if err := w.detachReplaced(ctx, i.ID); err != nil {
 		return err
 	}
 
 	return w.Cloud.Deregister(ctx, i, log)
 }
 
+// detachReplaced detaches a worker if its group was enlarged for it.
+func (w *guardedWorkers) detachReplaced(ctx context.Context, id string) error {
+	w.resizing.RLock()
+	defer w.resizing.RUnlock()
+
+	return w.env.Machines.RemoveSurplus(ctx, w.groupOf(id).ID, id, id)
+}
+
 // Terminate first restores the group's size for a worker that has lost its Node before its drain.
 func (w *guardedWorkers) Terminate(ctx context.Context, i roll.Instance, log func(string)) error {
-	if g := w.groupOf(i.ID); slices.Contains(g.Replacing, i.ID) {
-		if err := w.env.Machines.RemoveSurplus(ctx, g.ID, i.ID, i.ID); err != nil {
+	if slices.Contains(w.groupOf(i.ID).Replacing, i.ID) {
+		if err := w.detachReplaced(ctx, i.ID); err != nil {
 			return err
 		}
 	}
@@ -223,93 +232,4 @@ func (c *rollCluster) heldUpByTraffic(node string) time.Time {
 		return time.Time{}
 	}
 	return c.workers.guard.HeldUp(node)
-}
-
-// Attach also undoes the surge of workers that have never left their group.
-func (w *guardedWorkers) Attach(ctx context.Context, group string, detached, surplus []string, confirm func(context.Context, string) (bool, error)) error {
-	g, _ := w.last.Load().Group(group)
-
-	var outside []string
-	for _, old := range detached {
-		if !slices.Contains(g.Replacing, old) {
-			outside = append(outside, old)
-			continue
-		}
-
-		replacement := ""
-		if len(surplus) > 0 {
-			replacement, surplus = surplus[0], surplus[1:]
-			mayTerminate, err := confirm(ctx, replacement)
-			if err != nil {
-				return err
-			}
-			if !mayTerminate {
-				continue
-			}
-		}
-		if err := w.env.Machines.TerminateSurplus(ctx, g.ID, old, replacement); err != nil {
-			return err
-		}
-	}
-
-	if len(outside) == 0 {
-		return nil
-	}
-	return w.Cloud.Attach(ctx, group, outside, surplus, confirm)
-}
-
-// removeSurplus gives each group its own size, which an update by kOps would otherwise enforce by terminating a node.
-func (c *rollCluster) removeSurplus(ctx context.Context) error {
-	if c.workers == nil || !c.env.OnAWS() {
-		return nil
-	}
-
-	hasBalancers := func(g cloud.Group) bool { return g.HasBalancers || len(g.Replacing) > 0 }
-	last := c.last.Load()
-	if last != nil && !slices.ContainsFunc(last.GroupsOf(cluster.RoleNode), hasBalancers) {
-		return nil
-	}
-
-	now, err := c.env.ObserveCloud(ctx)
-	if err != nil {
-		return err
-	}
-
-	var errs []error
-	for _, g := range now.GroupsOf(cluster.RoleNode) {
-		errs = append(errs, c.workers.removeSurplusOf(ctx, g))
-	}
-	return errors.Join(errs...)
-}
-
-// removeSurplusOf detaches each old worker that a group has kept, or its replacement if a load balancer still needs the old one. A later
-// roll takes up either.
-func (w *guardedWorkers) removeSurplusOf(ctx context.Context, g cloud.Group) error {
-	replacements := slices.DeleteFunc(g.Living(), func(i cloud.Instance) bool { return i.Detached || w.env.MustReplace(w.step, g, i) })
-	slices.SortStableFunc(replacements, func(a, b cloud.Instance) int { return a.Launched.Compare(b.Launched) })
-
-	for _, old := range g.Replacing {
-		mayLeave := false
-		if w.last.Load() != nil {
-			mayLeave, _ = w.guard.TryDetach(ctx, old) // unknown counts as needed
-		}
-
-		surplus := ""
-		switch newest := len(replacements) - 1; {
-		case newest < 0:
-		case mayLeave:
-			surplus = old
-		default:
-			surplus, replacements = replacements[newest].ID, replacements[:newest]
-		}
-
-		if err := w.sup.CheckLock(ctx); err != nil {
-			return err
-		}
-		if err := w.env.Machines.RemoveSurplus(ctx, g.ID, old, surplus); err != nil {
-			return err
-		}
-	}
-
-	return nil
 }

@@ -16,7 +16,9 @@ type source struct {
 	name string
 }
 
-// A balancer is one set of targets, of which one has to be in use at all times.
+func groupSource(id, name string) source { return source{group: id, name: "instance group " + name} }
+
+// A balancer is one set of targets, whose number has to be kept.
 type balancer struct {
 	source
 	// health has the state of each target; nil if the load balancer cannot be asked.
@@ -26,6 +28,16 @@ type balancer struct {
 	pods      []*Pod
 	// toPods is true if the pods themselves are the targets.
 	toPods bool
+	// isSelective is true if some old targets have failed its health check too, so that not every new one has to pass it.
+	isSelective bool
+}
+
+// targetOf returns the ID under which a load balancer knows a worker, or a pod on it.
+func (b balancer) targetOf(w *Worker, p *Pod) string {
+	if b.toPods && p != nil {
+		return p.ip
+	}
+	return w.ID
 }
 
 // balancersOf returns a balancer for each target group of a source. isKnown is false if those could not be read.
@@ -55,6 +67,10 @@ func (v *view) balancersOf(from source, groups []cloud.TargetGroup, isKnown bool
 			b.pods = v.podsOf(from.service)
 		}
 		b.needsPods = len(b.pods) > 0
+
+		key := from.name + "/" + g.Name
+		v.selective[key] = v.selective[key] || v.hasFailingOldTarget(b)
+		b.isSelective = v.selective[key]
 
 		all = append(all, b)
 	}

@@ -1,8 +1,8 @@
 package traffic
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -12,10 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
-	"github.com/muster-dev/muster/internal/migrate/tool/retry"
-	"github.com/muster-dev/muster/internal/timing"
 )
 
 // Config configures a [Guard]. All fields but Cloud and Resumed are required.
@@ -48,6 +45,8 @@ type Guard struct {
 	view view
 	// lastSeen has the evicted pods, until their successors have had time to appear.
 	lastSeen map[types.UID]seenPod
+	// tried has the pods whose eviction [Guard.TryEviction] has allowed since the latest observation.
+	tried map[types.UID]bool
 	// began has the start of each wait until its request is granted, since a drain may be repeated.
 	began map[waiter]time.Time
 	// heldUp has the last time at which an eviction had to wait, by node.
@@ -68,6 +67,8 @@ type seenPod struct {
 const (
 	// interval is the pause between two decisions of a wait. Most of them make no request.
 	interval = time.Second
+	// drainingInterval is the same for a worker that is still being drained, which may take as long as the soak.
+	drainingInterval = targetsLifetime
 	// recreation is how long after an evicted pod's end its owner may take to create the next.
 	recreation = 15 * time.Second
 )
@@ -76,7 +77,11 @@ const (
 func NewGuard(c Config) *Guard {
 	g := &Guard{
 		config: c, reader: newReader(c), lastSeen: map[types.UID]seenPod{}, began: map[waiter]time.Time{}, heldUp: map[string]time.Time{},
-		view: view{leftGroup: map[string]bool{}, leftServices: map[string]bool{}, evicted: map[types.UID]bool{}},
+		tried: map[types.UID]bool{},
+		view: view{
+			leftGroup: map[string]bool{}, leftServices: map[string]bool{}, evicted: map[types.UID]bool{},
+			appeared: map[string]time.Time{}, selective: map[string]bool{},
+		},
 	}
 	if c.Resumed {
 		g.view.unsettled = time.Now()
@@ -97,16 +102,24 @@ func (g *Guard) Observe(o Observation) {
 		if w.Node != "" {
 			v.workerByNode[w.Node] = &w
 		}
+		if v.appeared[w.ID].IsZero() {
+			v.appeared[w.ID] = time.Now()
+		}
 	}
 
 	v.podsByNamespace, v.podsWithHostPorts = map[string][]*Pod{}, nil
 	for _, p := range o.Pods {
+		if g.tried[p.uid] && !p.terminating { // its eviction was refused
+			delete(v.evicted, p.uid)
+		}
+
 		if v.evicted[p.uid] {
 			g.lastSeen[p.uid] = seenPod{p, time.Now()}
 		} else {
 			v.addPod(&p)
 		}
 	}
+	clear(g.tried)
 
 	maps.DeleteFunc(g.lastSeen, func(_ types.UID, p seenPod) bool { return time.Since(p.at) > recreation })
 	for _, p := range g.lastSeen {
@@ -140,26 +153,17 @@ type request struct {
 	// inGroup selects the load balancers of the worker's group, and inService, which may be nil, those of Services.
 	inGroup   bool
 	inService func(*service) bool
-	keeps     func(*view, balancer, *Worker) bool
+	keeps     func(v *view, b balancer, w *Worker, since time.Time) bool
 	grant     func(*view, *Worker)
+	// drained is closed when the drain of a worker has ended. It is nil for a pod.
+	drained <-chan struct{}
 
+	// since is when the wait began that has a deadline; zero until then.
+	since time.Time
 	// refusedBy is the source that has last refused. It is asked first, so that a long wait reads no other.
 	refusedBy source
 	// isAssumed is true if that one cannot be asked.
 	isAssumed bool
-}
-
-// TryDetach reports whether a worker may leave its group's load balancers before it has a replacement.
-func (g *Guard) TryDetach(ctx context.Context, id string) (bool, error) {
-	r := leaveGroup(id, nil)
-	r.keeps = (*view).isLastTarget
-
-	return g.try(ctx, r)
-}
-
-// TryLeaveGroup reports whether a worker that has not been drained may leave its group's load balancers now.
-func (g *Guard) TryLeaveGroup(ctx context.Context, id string) (bool, error) {
-	return g.try(ctx, leaveGroup(id, nil))
 }
 
 // AwaitLeaveGroup returns when a worker may leave its group's load balancers. drained is closed when its drain has ended.
@@ -169,7 +173,7 @@ func (g *Guard) AwaitLeaveGroup(ctx context.Context, id string, drained <-chan s
 
 // TryLeaveServices reports whether a node that has not been drained may leave the load balancers of Services now.
 func (g *Guard) TryLeaveServices(ctx context.Context, node string) (bool, error) {
-	return g.try(ctx, leaveServices(node, nil))
+	return g.try(ctx, leaveServices(node, make(chan struct{})))
 }
 
 // AwaitLeaveServices returns when a node may leave the load balancers of Services. drained is closed when its drain has ended.
@@ -179,17 +183,18 @@ func (g *Guard) AwaitLeaveServices(ctx context.Context, node string, drained <-c
 
 // AwaitEviction returns when no load balancer depends on a pod, or waiting would not change that.
 func (g *Guard) AwaitEviction(ctx context.Context, p *corev1.Pod) error {
-	return g.await(ctx, g.eviction(Summarize(p)))
+	return g.await(ctx, g.eviction(Summarize(p), false))
 }
 
-// TryEviction reports whether a pod of the latest observation may be evicted now. It may not while that is unknown.
+// TryEviction reports whether a pod of the latest observation may be evicted now. It may not while that is unknown. The caller tries
+// the eviction before the next observation, and asks again if it is refused.
 func (g *Guard) TryEviction(ctx context.Context, uid types.UID) bool {
 	pod, isWatched := g.findPod(uid)
 	if !isWatched {
 		return true
 	}
 
-	granted, _ := g.try(ctx, g.eviction(pod))
+	granted, _ := g.try(ctx, g.eviction(pod, true))
 	return granted
 }
 
@@ -205,29 +210,29 @@ func (g *Guard) findPod(uid types.UID) (Pod, bool) {
 	return Pod{}, false
 }
 
-func (g *Guard) eviction(pod Pod) *request {
-	since := time.Now()
-
+func (g *Guard) eviction(pod Pod, isTriedOnce bool) *request {
 	return &request{
 		subject: "pod " + pod.namespace + "/" + pod.name, advice: "delete that pod", uid: pod.uid,
 		worker:  func(w *Worker) bool { return w.Node == pod.node },
 		inGroup: true, inService: func(s *service) bool { return s.selects(&pod) },
-		keeps: func(v *view, b balancer, _ *Worker) bool {
+		keeps: func(v *view, b balancer, _ *Worker, since time.Time) bool {
 			keeps := v.keepsPod(b, &pod, since)
 			if keeps {
 				g.heldUp[pod.node] = v.now
 			}
 			return keeps
 		},
-		grant: func(v *view, _ *Worker) { v.evicted[pod.uid] = true },
+		grant: func(v *view, _ *Worker) { v.evicted[pod.uid], g.tried[pod.uid] = true, isTriedOnce },
 	}
 }
 
 func leaveGroup(id string, drained <-chan struct{}) *request {
 	return &request{
 		subject: "instance " + id, advice: "deregister that instance",
-		worker: func(w *Worker) bool { return w.ID == id }, inGroup: true,
-		keeps: func(v *view, b balancer, w *Worker) bool { return v.keepsWorker(b, w, isClosed(drained)) },
+		worker: func(w *Worker) bool { return w.ID == id }, inGroup: true, drained: drained,
+		keeps: func(v *view, b balancer, w *Worker, since time.Time) bool {
+			return v.keepsWorker(b, w, isClosed(drained), since)
+		},
 		grant: func(v *view, _ *Worker) { v.leftGroup[id] = true },
 	}
 }
@@ -235,8 +240,10 @@ func leaveGroup(id string, drained <-chan struct{}) *request {
 func leaveServices(node string, drained <-chan struct{}) *request {
 	return &request{
 		subject: "node " + node, advice: "give that node the label " + corev1.LabelNodeExcludeBalancers,
-		worker: func(w *Worker) bool { return w.Node == node }, inService: func(*service) bool { return true },
-		keeps: func(v *view, b balancer, w *Worker) bool { return v.keepsWorker(b, w, isClosed(drained)) },
+		worker: func(w *Worker) bool { return w.Node == node }, inService: func(*service) bool { return true }, drained: drained,
+		keeps: func(v *view, b balancer, w *Worker, since time.Time) bool {
+			return v.keepsWorker(b, w, isClosed(drained), since)
+		},
 		grant: func(v *view, w *Worker) { v.leftServices[w.ID] = true },
 	}
 }
@@ -248,76 +255,6 @@ func isClosed(c <-chan struct{}) bool {
 	default:
 		return false
 	}
-}
-
-// await repeats a request until it is granted. A load balancer that does not answer counts as one that refuses.
-func (g *Guard) await(ctx context.Context, r *request) error {
-	wait := roll.Wait{Subject: "traffic of " + r.subject}
-	defer func() {
-		if wait.What != "" {
-			g.config.Awaiting(roll.Wait{Subject: wait.Subject})
-		}
-	}()
-
-	for {
-		granted, err := g.try(ctx, r)
-		if granted || retry.IsPermanent(err) {
-			return err
-		}
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-
-		what := r.describeRefusal(err)
-		if what != wait.What {
-			wait.What, wait.Since = what, g.beginWait(waiter{r.subject, r.uid})
-			wait.Until = wait.Since.Add(g.config.Timeout)
-			g.config.Awaiting(wait)
-			g.config.Log("waiting: " + what)
-		}
-		if time.Now().After(wait.Until) {
-			return retry.Permanent(r.timedOut(g.config.Timeout, err))
-		}
-
-		pause := interval
-		if err != nil {
-			pause = retry.Interval
-		}
-		if timing.Sleep(ctx, pause) != nil {
-			return ctx.Err()
-		}
-	}
-}
-
-func (g *Guard) beginWait(w waiter) time.Time {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-
-	if g.began[w].IsZero() {
-		g.began[w] = time.Now()
-	}
-	return g.began[w]
-}
-
-func (r *request) describeRefusal(err error) string {
-	if err != nil {
-		return fmt.Sprintf("it is unknown whether a load balancer needs %s: %s", r.subject, humanize.Line(err.Error()))
-	}
-
-	text := fmt.Sprintf("the load balancer of %s still needs %s", r.refusedBy.name, r.subject)
-	if r.isAssumed {
-		text += "; Muster cannot ask it, and allows up to " + humanize.Duration(Registration) + " for a new target"
-	}
-	return text
-}
-
-func (r *request) timedOut(after time.Duration, err error) error {
-	if err != nil {
-		return fmt.Errorf("after %s, it is still unknown whether a load balancer needs %s: %w", humanize.Duration(after), r.subject, err)
-	}
-
-	return fmt.Errorf("after %s, the load balancer of %s has no healthy target but %s; find out why its other targets are not healthy, "+
-		"or %s to go on without that traffic", humanize.Duration(after), r.refusedBy.name, r.subject, r.advice)
 }
 
 // try grants a request unless a load balancer needs what would leave.
@@ -351,7 +288,7 @@ func (g *Guard) sourcesOf(r *request, services []service) []source {
 	var all []source
 	w := g.view.findWorker(r)
 	if w != nil && w.BalancedGroup != "" && r.inGroup {
-		all = append(all, source{group: w.BalancedGroup, name: "instance group " + w.Group})
+		all = append(all, groupSource(w.BalancedGroup, w.Group))
 	}
 	for _, s := range services {
 		if s.address != "" && r.inService != nil && r.inService(&s) {
@@ -389,7 +326,7 @@ func (g *Guard) decide(r *request, services []service, answers []answer, areAll 
 
 	for _, a := range answers {
 		for _, b := range v.balancersOf(a.source, a.groups, a.isKnown) {
-			if r.keeps(v, b, w) {
+			if r.keeps(v, b, w, cmp.Or(r.since, v.now)) {
 				r.refusedBy, r.isAssumed = a.source, !a.isKnown
 				return false
 			}

@@ -28,6 +28,7 @@ const timeout = 15 * time.Minute
 // site is a cluster whose pods and nodes do not change. Its old worker has the pod web-1, and is being replaced by one that has just joined.
 type site struct {
 	old, new traffic.Worker
+	others   []traffic.Worker
 	pods     []*corev1.Pod
 	service  corev1.Service
 	targets  []cloud.Target
@@ -104,14 +105,26 @@ func (s *site) TargetsBehind(ctx context.Context, _ string) ([]cloud.TargetGroup
 
 func (s *site) guard() *traffic.Guard {
 	g := traffic.NewGuard(traffic.Config{API: s, Cloud: s, Timeout: timeout, Awaiting: func(roll.Wait) {}, Log: func(string) {}})
+	g.Observe(s.observation())
 
-	seen := traffic.Observation{Workers: []traffic.Worker{s.old, s.new}}
+	return g
+}
+
+func (s *site) observation() traffic.Observation {
+	seen := traffic.Observation{Workers: append([]traffic.Worker{s.old, s.new}, s.others...)}
 	for _, p := range s.pods {
 		seen.Pods = append(seen.Pods, traffic.Summarize(p))
 	}
-	g.Observe(seen)
 
-	return g
+	return seen
+}
+
+// drained returns the channel of a drain that has ended.
+func drained() <-chan struct{} {
+	c := make(chan struct{})
+	close(c)
+
+	return c
 }
 
 // A waitCase changes the site, and says how long a wait takes then. One that takes the timeout fails.
@@ -140,7 +153,7 @@ func checkWaits(t *testing.T, wait func(context.Context, *site) error, cases []w
 }
 
 func TestANodeStaysInTheLoadBalancerOfAService(t *testing.T) {
-	wait := func(ctx context.Context, s *site) error { return s.guard().AwaitLeaveServices(ctx, "old", nil) }
+	wait := func(ctx context.Context, s *site) error { return s.guard().AwaitLeaveServices(ctx, "old", drained()) }
 
 	checkWaits(t, wait, []waitCase{
 		{"the replacement is never used", func(*site) {}, timeout},
@@ -201,7 +214,7 @@ func TestAPodStaysUntilItsSuccessorIsUsed(t *testing.T) {
 }
 
 func TestTheLoadBalancerOfAnIngressKeepsAHealthyTarget(t *testing.T) {
-	leave := func(ctx context.Context, s *site) error { return s.guard().AwaitLeaveServices(ctx, "old", nil) }
+	leave := func(ctx context.Context, s *site) error { return s.guard().AwaitLeaveServices(ctx, "old", drained()) }
 	toNodes := func(s *site) { s.putBehindIngress("web", "instance") }
 	checkWaits(t, leave, []waitCase{
 		{"the new node is never used", toNodes, timeout},
@@ -232,10 +245,10 @@ func TestTwoTargetsDoNotBothLeaveBecauseOfEachOther(t *testing.T) {
 		s.new.Outdated, s.new.Surged, s.targets[1].Health = true, true, cloud.TargetHealthy
 		g := s.guard()
 
-		first := g.AwaitLeaveServices(t.Context(), "old", nil)
-		second := g.AwaitLeaveServices(t.Context(), "new", nil)
+		first := g.AwaitLeaveServices(t.Context(), "old", drained())
+		second := g.AwaitLeaveServices(t.Context(), "new", drained())
 
-		if first != nil || second == nil || !strings.Contains(second.Error(), "Service shop/web has no healthy target but node new") {
+		if first != nil || second == nil || !strings.Contains(second.Error(), "Service shop/web has no healthy target in place of node new") {
 			t.Errorf("the first leaves with %v, and the second with %v", first, second)
 		}
 	})

@@ -35,7 +35,14 @@ type view struct {
 	leftGroup, leftServices map[string]bool
 	// evicted has the pods that may be evicted.
 	evicted map[types.UID]bool
+	// appeared has the time at which each worker was first observed, by ID.
+	appeared map[string]time.Time
+	// selective has [balancer.isSelective], which outlasts the old targets.
+	selective map[string]bool
 }
+
+// isLasting reports whether a pod is ready, and not about to stop.
+func (v *view) isLasting(p *Pod) bool { return p.ready && !p.terminating && !v.evicted[p.uid] }
 
 // isMember reports whether a load balancer has a worker, or is going to get it.
 func (v *view) isMember(b balancer, w *Worker) bool {
@@ -50,7 +57,7 @@ func (v *view) mayServe(b balancer, w *Worker, p *Pod) bool {
 	if w == nil || !w.Ready {
 		return false
 	}
-	if p != nil && (!p.ready || p.terminating || v.evicted[p.uid]) {
+	if p != nil && !v.isLasting(p) {
 		return false
 	}
 
@@ -105,38 +112,27 @@ func (v *view) isServedWithout(b balancer, w *Worker, pod *Pod) bool {
 	return false
 }
 
-// isLastTarget reports whether a load balancer would be without a target in use if a worker left it now.
-func (v *view) isLastTarget(b balancer, w *Worker) bool {
-	mayServe := !b.needsPods && v.mayServe(b, w, nil)
+// keepsWorker reports whether a worker has to stay in a load balancer. drained is true once its pods have been evicted, and since is when
+// the wait began.
+func (v *view) keepsWorker(b balancer, w *Worker, drained bool, since time.Time) bool {
+	hasPodToMove, mayServe := false, !b.needsPods && v.mayServe(b, w, nil)
 	for _, p := range b.pods {
-		mayServe = mayServe || p.node == w.Node && v.mayServe(b, w, p)
-	}
-
-	return mayServe && !v.isServedWithout(b, w, nil)
-}
-
-// keepsWorker reports whether a worker has to stay in a load balancer. drained is true once its pods have been evicted.
-func (v *view) keepsWorker(b balancer, w *Worker, drained bool) bool {
-	hasPodToMove, hasLastingPod := false, false
-	for _, p := range b.pods {
-		if p.node == w.Node && !p.terminating && !v.evicted[p.uid] {
+		if p.node == w.Node && !p.terminating {
 			hasPodToMove = hasPodToMove || p.movable && !drained
-			hasLastingPod = hasLastingPod || !p.movable
+			mayServe = mayServe || !p.movable && v.mayServe(b, w, p)
 		}
 	}
 
 	switch {
-	case hasPodToMove && b.service != nil && !b.toPods:
+	case hasPodToMove && !b.toPods:
 		// Even a pod that gets no traffic yet may be the successor that another node waits for.
 		return v.isMember(b, w)
-	case !v.isLastTarget(b, w):
+	case !mayServe:
 		return false
-	case hasPodToMove:
-		return !b.toPods
-	case b.needsPods && !hasLastingPod:
-		return false
+	case !v.isServedWithout(b, w, nil):
+		return v.expectsWorker(b, w)
 	}
-	return v.expectsWorker(b, w)
+	return v.awaitsNewWorker(b, w, since)
 }
 
 // expectsWorker reports whether a load balancer is going to get a worker that can take the place of w.
@@ -159,12 +155,15 @@ func (v *view) expectsWorker(b balancer, w *Worker) bool {
 	return false
 }
 
-// keepsPod reports whether the eviction of a pod has to wait for a load balancer. since is when it first had to.
+// keepsPod reports whether the eviction of a pod has to wait for a load balancer. since is when the wait began.
 func (v *view) keepsPod(b balancer, pod *Pod, since time.Time) bool {
 	w := v.workerByNode[pod.node]
 	isBehind := slices.ContainsFunc(b.pods, func(p *Pod) bool { return p.uid == pod.uid })
-	if !isBehind || !v.mayServe(b, w, pod) || v.isServedWithout(b, w, pod) {
+	if !isBehind || !v.mayServe(b, w, pod) {
 		return false
+	}
+	if v.isServedWithout(b, w, pod) {
+		return v.awaitsNewPod(b, pod, since)
 	}
 
 	for _, p := range b.pods {
