@@ -17,7 +17,7 @@ const pilotPatience = 6 * time.Minute
 
 // choosePilots opens a move for one pod of each workload that has none on a new node, as far as there is room.
 func (d *decider) choosePilots() {
-	if !d.seen.mayPilot || d.hasTrouble() {
+	if !d.seen.mayPilot || !d.ledger.FailedAt.IsZero() {
 		return
 	}
 
@@ -53,14 +53,6 @@ func (d *decider) choosePilots() {
 	}
 }
 
-// hasTrouble reports whether the cluster gives a reason against any successor, or the run is about to stop.
-func (d *decider) hasTrouble() bool {
-	isTroubled := func(m *move) bool { return m.Troubled }
-	hasTroubledMove := func(e *entry) bool { return slices.ContainsFunc(e.Moves, isTroubled) }
-
-	return !d.ledger.FailedAt.IsZero() || slices.ContainsFunc(d.ledger.Entries, hasTroubledMove)
-}
-
 // candidatesForPilot returns the pods of a workload that could be its pilot. It has none if it lacks a pod, or if a pod moves soon anyway.
 func (d *decider) candidatesForPilot(e *entry) (pods []*observedPod) {
 	onNode := map[string]int{}
@@ -76,7 +68,7 @@ func (d *decider) candidatesForPilot(e *entry) (pods []*observedPod) {
 
 		// Only the taint keeps the scheduler from choosing the same node again.
 		onNode[p.node]++
-		if n.old && n.healthy && n.tainted && !p.toleratesCordon && !p.isReleased() && len(p.described.DataPaths) == 0 {
+		if n.old && n.healthy && n.tainted && !p.isReleased() && len(p.described.DataPaths) == 0 {
 			pods = append(pods, p)
 		}
 	}
@@ -88,7 +80,10 @@ func (d *decider) candidatesForPilot(e *entry) (pods []*observedPod) {
 }
 
 func (d *decider) openPilot(p *observedPod) {
-	if j := d.judgePod(p, 0); j.unknown != nil || j.Way != podmove.Surges && j.Way != podmove.IsEvicted {
+	// A pod that tolerates all taints may get its own node again. That costs nothing only if it serves meanwhile.
+	j := d.judgePod(p, 0)
+	mayMove := j.Way == podmove.Surges || j.Way == podmove.IsEvicted && !p.toleratesCordon
+	if j.unknown != nil || !mayMove {
 		return
 	}
 

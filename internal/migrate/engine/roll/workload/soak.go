@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
@@ -160,7 +161,19 @@ func (d *decider) awaitsSoak(t *turn, m *move, p *observedPod) bool {
 	}
 
 	isAboutToSoak := t.entry.Soak.Began.IsZero() && t.places.isUnderWay
-	return (d.isSoaking(t.entry) || isAboutToSoak) && t.places.free() <= 0
+	mayGetDrainedNode := p.toleratesCordon && d.seen.nodes[m.Node].detached && d.seen.hasNodeThatEndsFirst()
+
+	return (d.isSoaking(t.entry) || isAboutToSoak || mayGetDrainedNode) && t.places.free() <= 0
+}
+
+// hasNodeThatEndsFirst reports whether a drained node can be terminated before any pod moves that tolerates the cordon. The scheduler would
+// prefer it for such a pod's successor, since it is empty.
+func (o *observation) hasNodeThatEndsFirst() bool {
+	hasToMove := func(p *observedPod) bool {
+		return p.toleratesCordon && p.live && !p.unwatched && !p.runsOnce && p.owner.Kind != "DaemonSet"
+	}
+
+	return slices.ContainsFunc(o.drained, func(name string) bool { return !slices.ContainsFunc(o.byNode[name], hasToMove) })
 }
 
 // surveySoaks tells the roll which nodes to keep, and which to drain later.
