@@ -81,6 +81,8 @@ type node struct {
 	tainted bool
 	// detached is true if its replacement is launched before its termination.
 	detached bool
+	// leavesWithAll is true if its group is going to launch all successors at once, unless the cloud refuses that.
+	leavesWithAll bool
 	// hasSpare is true if a working node waits outside its group to take an old node's place, as an original worker does in a rollback.
 	hasSpare bool
 	// interrupted is true if it is about to end without the roll.
@@ -181,7 +183,8 @@ func (o *observation) addNodes(c Rules, g roll.Group) {
 		if i.Node != nil {
 			o.nodes[i.Node.Name] = node{
 				pool: pool, old: i.Outdated, new: !i.Outdated && !staysForNow, healthy: healthy, tainted: i.Node.Tainted,
-				cordoned: i.Node.Cordoned, draining: i.Node.Draining, detached: i.Detached, hasSpare: hasSpare, interrupted: i.Node.Interrupted,
+				leavesWithAll: g.Budget.Together && (g.Room == 0 || g.Room >= g.Desired),
+				cordoned:      i.Node.Cordoned, draining: i.Node.Draining, detached: i.Detached, hasSpare: hasSpare, interrupted: i.Node.Interrupted,
 			}
 		}
 	}

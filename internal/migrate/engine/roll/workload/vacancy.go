@@ -113,10 +113,11 @@ func (d *decider) drainedNext(old []string) []string {
 		return !d.seen.nodes[name].detached && !d.seen.nodes[name].draining
 	})
 
-	switch len(leaving) {
-	case len(old):
+	othersAreAboutToLeave := len(leaving) == 1 && d.seen.nodes[leaving[0]].leavesWithAll && !d.seen.nodes[leaving[0]].draining
+	switch {
+	case len(leaving) == len(old) || othersAreAboutToLeave:
 		return nil
-	case 0:
+	case len(leaving) == 0:
 		return old[:1]
 	}
 	return leaving
