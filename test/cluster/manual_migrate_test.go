@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 
@@ -131,6 +132,10 @@ func TestManualRecoversFromAStoppedRun(t *testing.T) {
 	r.Run(0, "muster reconcile limit atlas.k8s.local --max-away 10%")
 	if got := r.status().Control.MaxAway.Value; got != "10%" {
 		t.Errorf("the run's limit is %q, want 10%%", got)
+	}
+	r.Run(0, "muster reconcile limit atlas.k8s.local --soak 0")
+	if got := r.status().Control.SoakTime(time.Minute); got != 0 {
+		t.Errorf("the run's soak is %s, want none", got)
 	}
 
 	r.reconcile(0, "muster reconcile abort atlas.k8s.local --yes")

@@ -280,13 +280,13 @@ func killAndResume(t *testing.T, stride int) {
 	t.Logf("%d points, before and after every write to the state store, every change of the cloud and of the cluster, and every kops; killed at each %dth", want.points, stride)
 }
 
-// again kills one migration again and again, each process a point later in its
+// again kills one migration again and again, each process a little later in its
 // life than the one before, from shortest on, until one of them gets to the end. A
-// process needs about ten points to find its place and to finish an action.
+// process needs some tens of points to find its place and to finish the workers that are replaced together.
 func (s *setup) again(f plan.File, shortest int) (deaths int) {
 	s.t.Helper()
-	const longest = 40
-	for at := shortest; ; at++ {
+	const longest, stride = 90, 3
+	for at := shortest; ; at += stride {
 		if at > longest {
 			at = shortest
 		}
