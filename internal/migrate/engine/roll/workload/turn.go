@@ -141,7 +141,10 @@ func (d *decider) prepare(t *turn, m *move, p *observedPod) {
 		return
 	case d.awaitsSoak(t, m, p):
 		m.Entered = d.now // the time for which a move is patient begins afterwards
-		d.hold(t.entry, m, wait{reason: "pod " + p.Name + " stays until the first pod has soaked", paused: true, causedElsewhere: true, soaks: true})
+
+		// A soak that has yet to begin has no deadline, and must not extend that of a drain whose eviction a budget refuses.
+		hasBegun := !t.entry.Soak.Began.IsZero() || d.out.soak.Workloads > 0
+		d.hold(t.entry, m, wait{reason: "pod " + p.Name + " stays until the first pod has soaked", paused: true, causedElsewhere: hasBegun, soaks: hasBegun})
 	case surges:
 		d.surge(t, m, p, j.workload)
 	default:
