@@ -28,12 +28,12 @@ func TestPlanShowsTheLimitThatApplies(t *testing.T) {
 		most, minutes int
 		description   string
 	}{
-		"kOps's default": {"", plan.Options{KeepsKopsLimit: true}, 1, 1550, "1 worker at a time across all instance groups, by the spec's rollingUpdate"},
-		"the spec's":     {"maxSurge: 9%, maxUnavailable: 3", plan.Options{}, 30, 72, "30 workers at a time across all instance groups, by the spec's rollingUpdate"},
-		"a percentage":   {"", plan.Options{MaxAway: tenth}, 30, 72, "30 workers at a time across all instance groups, by --max-away 10% of 300 workers"},
-		"a number":       {"maxSurge: 50%", plan.Options{MaxAway: three}, 3, 522, "3 workers at a time across all instance groups, by --max-away.\n"},
+		"kOps's default": {"", plan.Options{KeepsKopsLimit: true}, 1, 1558, "1 worker at a time across all instance groups, by the spec's rollingUpdate"},
+		"the spec's":     {"maxSurge: 9%, maxUnavailable: 3", plan.Options{}, 30, 65, "30 workers at a time across all instance groups, by the spec's rollingUpdate"},
+		"a percentage":   {"", plan.Options{MaxAway: tenth}, 30, 65, "30 workers at a time across all instance groups, by --max-away 10% of 300 workers"},
+		"a number":       {"maxSurge: 50%", plan.Options{MaxAway: three}, 3, 530, "3 workers at a time across all instance groups, by --max-away.\n"},
 		"a lab":          {"maxSurge: 50%", plan.Options{Via: plan.Lab, MaxAway: three}, 1, 1325, "a lab replaces 1 worker at a time; --max-away does not apply"},
-		"Terraform": {"maxSurge: 10%", plan.Options{Via: plan.Terraform, MaxAway: three}, 30, 61,
+		"Terraform": {"maxSurge: 10%", plan.Options{Via: plan.Terraform, MaxAway: three}, 30, 48,
 			"kops rolling-update replaces 30 workers at a time at most, one instance group after the other, by the spec's rollingUpdate; with reconcile --terraform, Muster replaces 3 at a time across all instance groups"},
 	} {
 		t.Run(name, func(t *testing.T) {
