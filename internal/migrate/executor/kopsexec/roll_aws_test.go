@@ -66,7 +66,7 @@ func TestWorkersThatAreStillToGoHaveKopssTaint(t *testing.T) {
 		got := map[cloud.Generation]string{}
 		for _, i := range s.group("nodes-a").Living() {
 			for _, taint := range s.kube.Node(i.ID).Spec.Taints {
-				got[i.Generation] += taint.ToString()
+				got[i.Generation] = taint.ToString()
 			}
 		}
 		if diff := cmp.Diff(map[cloud.Generation]string{cloud.GenerationOld: "kops.k8s.io/scheduled-for-update:PreferNoSchedule"}, got); diff != "" {
