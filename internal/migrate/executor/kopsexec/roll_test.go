@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
 
@@ -259,10 +258,11 @@ func TestCordonedNodesAreDrainedOrLeftAlone(t *testing.T) {
 		old := running(s.group("nodes-a"))
 		s.cordon(old[2])
 		f := s.runToEndOf(plan.StepCanary)
-		if diff := cmp.Diff([]string{"shop/web-" + old[2]}, s.kube.Evicted()); diff != "" {
-			t.Errorf("the cordoned node did not go first (-want +got):\n%s", diff)
+		workers := s.group("nodes-a").Living()
+		if !workers[2].Detached {
+			t.Errorf("the cordoned node did not go first: %+v", workers)
 		}
-		canary := running(s.group("nodes-a"))[2]
+		canary := workers[3].ID
 		s.cordon(canary)
 		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return true })
 		progress := s.wantStopWithoutLoss(f, nil, "has not registered as a Node")
@@ -386,10 +386,11 @@ func (s *setup) steer(f plan.File, change func(*runstate.Control)) {
 	}
 }
 
-func TestAPauseLetsTheReplacementInProgressFinish(t *testing.T) {
+func TestWithALimitAPauseLetsTheReplacementInProgressFinish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, p := fakeSetup(t, nil, "")
 		s.resizeWorkers(p, 3)
+		s.editObject("instancegroup/nodes-a", "  role:", "  rollingUpdate: {maxSurge: 1}\n  role:")
 		f := s.runToEndOf(plan.StepCanary)
 		r, progress := s.reconcileOnce(f, reconcile.Config{}, spyOn(func(string, string) {
 			s.steer(f, func(c *runstate.Control) { c.Paused = &runstate.Request{By: "test"} })

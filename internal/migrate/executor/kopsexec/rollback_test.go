@@ -134,8 +134,8 @@ func TestARollbackReplacesInstancesItCannotCompare(t *testing.T) {
 		if r.Ended != runstate.EndedRolledBack {
 			t.Fatalf("back: %+v\n%s", r, progress)
 		}
-		if got := replacedBy(progress); len(got) != 2 || !strings.Contains(progress.String(), "cannot be compared with the current launch template") {
-			t.Errorf("replaced %v, want both workers\n%s", got, progress)
+		if got := replacedBy(progress); len(got) != 3 || !strings.Contains(progress.String(), "cannot be compared with the current launch template") {
+			t.Errorf("replaced %v, want both workers and the canary\n%s", got, progress)
 		}
 	})
 }

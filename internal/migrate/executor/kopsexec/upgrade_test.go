@@ -61,7 +61,7 @@ func (s *setup) upgradeUntil(id plan.StepID) plan.File {
 }
 
 func TestAnUpgradeRollsBackFromEachStep(t *testing.T) {
-	for id, wantReplaced := range map[plan.StepID]bool{plan.StepCanary: false, plan.StepRollWorkers: true, plan.StepScrub: true} {
+	for id, wantReplaced := range map[plan.StepID]bool{plan.StepCanary: false, plan.StepRollWorkers: false, plan.StepScrub: true} {
 		t.Run(string(id), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {

@@ -41,7 +41,7 @@ func TestARunStopsWhenItsWaitHasSaid(t *testing.T) {
 		what, budget, nodes string
 		urgent              bool
 	}{
-		"a blocked drain": {(*setup).blockEvictions, "to evict", "shop/web", "but left it detached", false},
+		"a blocked drain": {(*setup).blockEvictions, "to evict", "shop/web", "but left them detached", false},
 		"a worker that does not join": {
 			func(s *setup) { s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return true }) }, "has not registered", "", "to service", true,
 		},
