@@ -209,7 +209,7 @@ func (s *groupScheduler) continueReplacement(i *instanceView) (goesAlone bool) {
 	case s.all.isTainting():
 		// Its pods would move to outdated nodes that have no taint yet.
 
-	case s.budget.Together && s.all.holdsDrains && isUntouched:
+	case s.budget.Together && (s.all.holdsDrains || s.isAboutToLaunch()) && isUntouched:
 		// Its pods move when all successors have joined.
 
 	default:

@@ -60,6 +60,14 @@ func (v *view) awaitsSuccessors() bool {
 	})
 }
 
+// isAboutToLaunch reports whether the group gets further successors as soon as the cluster passes validation.
+func (s *groupScheduler) isAboutToLaunch() bool {
+	lacksSuccessor := func(i *instanceView) bool { return i.Outdated && i.status == available && !i.isDetached() }
+	hasRoom := s.free > 0 && s.freeSurge > 0 && s.unmatched <= 0
+
+	return hasRoom && s.all.needsMoreReplacements(s.groupView) && s.count(lacksSuccessor) > 0
+}
+
 // pausesMidway reports whether a pause leaves replacements unfinished. To finish them would move the pods of a whole group, or wait for the soak.
 func (v *view) pausesMidway() bool {
 	isBegun := func(g *groupView) bool { return g.rolled && g.count((*instanceView).inProgress) > 0 }
