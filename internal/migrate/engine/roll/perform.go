@@ -1,0 +1,104 @@
+package roll
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/muster-dev/muster/internal/timing"
+)
+
+// This file performs one action, in the goroutine that the roll has started for it.
+
+func (r *Roll) performAction(ctx context.Context, a action) error {
+	i, log := a.instance, r.Supervisor.Log
+	switch a.verb {
+	case detach:
+		return r.Cloud.Detach(ctx, i)
+	case deregister, withholdTraffic:
+		return r.Cloud.Deregister(ctx, i, log)
+	case admitTraffic:
+		return r.Cloud.Register(ctx, i)
+	case launchSuccessor:
+		return r.Handover.Launch(ctx, i.ID, i.Node.Name)
+	case launchEarly:
+		return r.launchEarly(ctx, a)
+	case evictAddons:
+		return r.drain(ctx, i)
+	case drain:
+		if a.handsOver {
+			return r.Cluster.DrainExceptAddons(ctx, i.Node.Name, log)
+		}
+		if a.deregisters {
+			return r.drainDuringDeregistration(ctx, i)
+		}
+		return r.drain(ctx, i)
+	case taint:
+		if err := r.setTaints(ctx, a.nodes, true); err != nil && ctx.Err() == nil {
+			log("could not taint the outdated nodes, so pods may be evicted more than once: " + err.Error())
+		}
+		return nil
+	case terminate:
+		if err := r.Supervisor.CheckLock(ctx); err != nil {
+			return err
+		}
+		if a.handsOver && r.launchesEarly {
+			return r.EarlyHandover.Complete(ctx, i.ID)
+		}
+		if a.handsOver {
+			return r.Handover.Complete(ctx, i.ID)
+		}
+		if a.successor == "" {
+			return r.Cloud.Terminate(ctx, i, log)
+		}
+		return r.swap(ctx, a)
+	}
+	return fmt.Errorf("unknown action %q", a.verb)
+}
+
+// swap attaches a successor, and terminates the instance whose place it takes.
+func (r *Roll) swap(ctx context.Context, a action) error {
+	r.Supervisor.Log(fmt.Sprintf("attaching %s to %s again, in place of %s", a.successor, a.group, a.instance.ID))
+
+	isTerminated := false
+	err := r.Cloud.Attach(ctx, a.group, []string{a.successor}, []string{a.instance.ID}, func(ctx context.Context, _ string) (bool, error) {
+		err := r.Supervisor.CheckLock(ctx)
+		isTerminated = err == nil
+		return isTerminated, err
+	})
+	if err != nil || isTerminated {
+		return err
+	}
+
+	// The successor has filled the place of a worker that the group has lost meanwhile.
+	if err := r.Supervisor.CheckLock(ctx); err != nil {
+		return err
+	}
+	return r.Cloud.Terminate(ctx, a.instance, r.Supervisor.Log)
+}
+
+func (r *Roll) drain(ctx context.Context, i Instance) error {
+	if err := r.Cluster.Drain(ctx, i.Node.Name, r.Supervisor.Log); err != nil {
+		return err
+	}
+	return timing.Sleep(ctx, r.PostDrainDelay)
+}
+
+// drainDuringDeregistration evicts nothing unless the load balancer has accepted the deregistration.
+func (r *Roll) drainDuringDeregistration(ctx context.Context, i Instance) error {
+	if err := r.Cloud.StopTraffic(ctx, i); err != nil {
+		return err
+	}
+	if err := r.drain(ctx, i); err != nil {
+		return err
+	}
+	return r.Cloud.Deregister(ctx, i, r.Supervisor.Log)
+}
+
+func (r *Roll) setTaints(ctx context.Context, nodes []string, tainted bool) error {
+	for _, node := range nodes {
+		if err := r.Cluster.Taint(ctx, node, tainted); err != nil {
+			return err
+		}
+	}
+	return nil
+}
