@@ -52,6 +52,9 @@ type entry struct {
 	// BackOnOldNodes are successors that have become ready on a drained node.
 	BackOnOldNodes []types.UID `json:"rebounds,omitempty"`
 
+	// StillDownFrom is the node of a pod that was missing when the run changed its direction, for as long as its successor is starting.
+	StillDownFrom string `json:"stillDownFrom,omitempty"`
+
 	// Soak is zero until a pod is up on a new node. IsUnsteady is true if a pod that has moved had crashed on its old node too.
 	Soak       soak `json:"soak,omitzero"`
 	IsUnsteady bool `json:"unsteady,omitempty"`
@@ -214,5 +217,8 @@ func (l *ledger) turnBack() {
 
 	for n, e := range l.Entries {
 		l.Entries[n] = &entry{Workload: e.Workload, Ready: e.Ready, HasStandbys: e.HasStandbys, Capacity: e.Capacity}
+		if at := slices.IndexFunc(e.Moves, (*move).isDown); at >= 0 {
+			l.Entries[n].StillDownFrom = e.Moves[at].Node
+		}
 	}
 }

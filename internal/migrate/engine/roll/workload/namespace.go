@@ -1,6 +1,9 @@
 package workload
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file passes the turn of a namespace from node to node. The pods that are down in it come from one node at a time.
 
@@ -29,6 +32,7 @@ func (d *decider) namespaceTurn(name string) *namespaceTurn {
 // findPodsDown finds out which nodes have the turns of the namespaces.
 func (d *decider) findPodsDown() {
 	for _, e := range d.ledger.Entries {
+		d.keepEarlierTurn(e)
 		if len(e.Moves) == 0 {
 			continue
 		}
@@ -52,6 +56,23 @@ func (d *decider) findPodsDown() {
 			}
 		}
 	}
+}
+
+// keepEarlierTurn leaves the turn of a namespace with a pod that the migration has evicted, although its rollback does not follow that pod.
+// One that fails keeps nothing: the rollback may be its cure.
+func (d *decider) keepEarlierTurn(e *entry) {
+	isOnItsWay := func(p *observedPod) bool {
+		hasTime := d.now.Sub(p.created) < d.rules.Timeout+p.startup
+		return p.live && !p.up && p.trouble.kind == noTrouble && hasTime || d.isEnding(p)
+	}
+	if e.StillDownFrom == "" || e.hasMove(state.isAway) || !slices.ContainsFunc(d.seen.byWorkload[e.Workload], isOnItsWay) {
+		e.StillDownFrom = ""
+		return
+	}
+
+	n := d.namespaceTurn(e.Workload.Namespace)
+	n.down[e.StillDownFrom]++
+	n.missing[e.StillDownFrom] = true
 }
 
 // isDown reports whether a move takes the turn of its namespace.
