@@ -27,7 +27,7 @@ func (a *appSetup) checkLimits(progress *trace, givenUp ...string) {
 			continue
 		}
 
-		a.t.Errorf("%s: a breach of %s: %s\n%s\n%s\n%s", b.Workload, b.Rule, b.Description, a.apps.History(b.Workload), a.appCluster, progress)
+		a.t.Errorf("%s: a breach of %s: %s\n%s\n%s\n%s", b.Workload, b.Rule, b.Description, a.apps.History(b.Workload)+a.describeOther(b), a.appCluster, progress)
 
 		return // later breaches may only follow from the first
 	}
@@ -341,4 +341,12 @@ func (a *appSetup) wantStopFor(reason string, change func(*kopsexec.Config)) *tr
 	a.checkStoppedFor(reason, result, progress)
 
 	return progress
+}
+
+// describeOther returns the history of the second workload of a breach, if it has one.
+func (a *appSetup) describeOther(b workloadtest.Breach) string {
+	if b.Other == "" {
+		return ""
+	}
+	return "\n" + a.apps.History(b.Other)
 }

@@ -52,8 +52,9 @@ type entry struct {
 	// BackOnOldNodes are successors that have become ready on a drained node.
 	BackOnOldNodes []types.UID `json:"rebounds,omitempty"`
 
-	// StillDownFrom is the node of a pod that was missing when the run changed its direction, for as long as its successor is starting.
-	StillDownFrom string `json:"stillDownFrom,omitempty"`
+	// StillDownFrom is the node of a pod that was missing when the run changed its direction, for as long as its successor is on its way.
+	StillDownFrom  string    `json:"stillDownFrom,omitempty"`
+	StillDownSince time.Time `json:"stillDownSince,omitzero"`
 
 	// Soak is zero until a pod is up on a new node. IsUnsteady is true if a pod that has moved had crashed on its old node too.
 	Soak       soak `json:"soak,omitzero"`

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -61,12 +62,15 @@ func (d *decider) findPodsDown() {
 // keepEarlierTurn leaves the turn of a namespace with a pod that the migration has evicted, although its rollback does not follow that pod.
 // One that fails keeps nothing: the rollback may be its cure.
 func (d *decider) keepEarlierTurn(e *entry) {
-	isOnItsWay := func(p *observedPod) bool {
-		hasTime := d.now.Sub(p.created) < d.rules.Timeout+p.startup
-		return p.live && !p.up && p.trouble.kind == noTrouble && hasTime || d.isEnding(p)
+	if e.StillDownFrom == "" {
+		return
 	}
-	if e.StillDownFrom == "" || e.hasMove(state.isAway) || !slices.ContainsFunc(d.seen.byWorkload[e.Workload], isOnItsWay) {
-		e.StillDownFrom = ""
+
+	e.StillDownSince = cmp.Or(e.StillDownSince, d.now)
+	fails := slices.ContainsFunc(d.seen.byWorkload[e.Workload], func(p *observedPod) bool { return p.live && p.trouble.kind != noTrouble })
+	isOver := d.count(e).up >= e.Ready || d.now.Sub(e.StillDownSince) >= d.rules.Timeout
+	if isOver || fails || e.hasMove(state.isAway) {
+		e.StillDownFrom, e.StillDownSince = "", time.Time{}
 		return
 	}
 
