@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"golang.org/x/crypto/ssh"
 
@@ -134,8 +133,8 @@ func TestManualRecoversFromAStoppedRun(t *testing.T) {
 		t.Errorf("the run's limit is %q, want 10%%", got)
 	}
 	r.Run(0, "muster reconcile limit atlas.k8s.local --soak 0")
-	if got := r.status().Control.SoakTime(time.Minute); got != 0 {
-		t.Errorf("the run's soak is %s, want none", got)
+	if got := r.status().Control.Soak; got == nil || got.Seconds != 0 {
+		t.Errorf("the run's soak is %+v, want none", got)
 	}
 
 	r.reconcile(0, "muster reconcile abort atlas.k8s.local --yes")

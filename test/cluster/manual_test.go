@@ -70,6 +70,7 @@ type runStatus struct {
 	Control          struct {
 		Paused  *struct{}
 		MaxAway struct{ Value string }
+		Soak    *struct{ Seconds int }
 	}
 }
 
