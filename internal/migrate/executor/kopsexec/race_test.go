@@ -14,7 +14,7 @@ func TestSampleForTheRaceDetector(t *testing.T) {
 	t.Run("address list", TestAClusterGoesAlongAList)
 	t.Run("karpenter", TestAKarpenterGroupIsMigrated)
 	t.Run("one control-plane node", TestSingleControlPlaneNodeIsReplacedAndRolledBackWithoutStopping)
-	t.Run("pause", TestAPauseLetsTheReplacementInProgressFinish)
+	t.Run("pause", TestWithALimitAPauseLetsTheReplacementInProgressFinish)
 	t.Run("abort", TestAbortRemovesTemporaryResources)
 	t.Run("lost lock", TestARunThatLosesItsLockDuringAnActionDoesNothingMore)
 	t.Run("rollback", TestARollbackAfterTheCanariesReplacesOnlyThem)
