@@ -3,6 +3,8 @@ package console
 import (
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 func TestNoHeadingStandsOverAnotherColumn(t *testing.T) {
@@ -65,7 +67,7 @@ func TestOnlyRowsWithAHeaderLabelTheCellsBelowThem(t *testing.T) {
 }
 
 func TestALongCellIsNotCutInsideAFigure(t *testing.T) {
-	fields := strings.Fields(Cell(strings.Repeat("21,960 ", maxCell)))
+	fields := strings.Fields(Cell(strings.Repeat("21,960 ", humanize.MaxCell)))
 	if end := strings.Join(fields[len(fields)-2:], " "); end != "21,960 ..." {
 		t.Errorf("it ends with %q", end)
 	}
@@ -77,7 +79,7 @@ func TestAHugeOrBrokenCellDoesNotBreakTheLayout(t *testing.T) {
 	Streams{Out: &columns}.Table(rows[0], rows[1:])
 	FoldRowsTo(&folded, rows, PageWidth)
 	for _, got := range []string{columns.String(), folded.String()} {
-		if len(got) > 2*maxCell || strings.Contains(got, "BADWIDTH") || !strings.Contains(got, "a b c") {
+		if len(got) > 2*humanize.MaxCell || strings.Contains(got, "BADWIDTH") || !strings.Contains(got, "a b c") {
 			t.Errorf("got %d bytes: %.300q", len(got), got)
 		}
 	}

@@ -44,10 +44,10 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 	case m.yes && at.status.Pass.Direction == journal.Back: // a pipeline's retry may name the run too
 		m.omitsYes = false
 		return console.Refusef("run %s was rolled back to step %d, so --yes does not continue it; nothing was changed. To migrate again: %s",
-			at.record.ID, at.status.Pass.After, m.resumeAfterRollbackCommand())
+			at.record.ID, at.status.Pass.After, m.commands().ResumeAfterRollback())
 	}
 
-	if m.yes && view.stop.Cause == runstate.CauseWorkload { // the operator has read that stop, and has decided
+	if m.yes && view.Stop.Cause == runstate.CauseWorkload { // the operator has read that stop, and has decided
 		view.printHeadline(m.s.Out)
 	} else {
 		view.printFacts(besideQuestion(m.s))
@@ -212,7 +212,7 @@ func (m *migration) askToContinue(ctx context.Context, view statusView, approves
 	if approves {
 		text = runstate.ApprovalQuestion(view.at.record.Plan.Problem, step)
 	}
-	if view.canRollBack() {
+	if view.CanRollBack() {
 		choices = []string{question.Yes, question.Rollback, question.Later}
 	}
 

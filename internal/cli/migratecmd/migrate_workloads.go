@@ -14,7 +14,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/runner"
-	"github.com/muster-dev/muster/internal/shell"
 )
 
 // asksAboutWorkloads reports whether a run has stopped for workloads, and its operator can say how it goes on.
@@ -120,37 +119,6 @@ func (o *reconcileOptions) printWorkloadQuestion(w io.Writer, width int, stopped
 		{question.Stop, end + " " + later},
 	}, width)
 	fmt.Fprintln(w)
-}
-
-// workloadTable returns the table of a stop that asks nothing. If it has several workloads, each has the command that goes on without it.
-// That of a single one is among the commands of [runFlags.addWaysOn].
-func (f *runFlags) workloadTable(stop runstate.Stop, d journal.Direction, kubectl shell.Target) runstate.WorkloadTable {
-	table := runstate.WorkloadTable{Workloads: stop.Workloads, Kubectl: kubectl}
-	if len(stop.Workloads) > 1 {
-		table.Without = func(w journal.Workload) shell.Line { return f.commandWithout(w, stop, d) }
-	}
-
-	return table
-}
-
-// commandWithout returns the command that continues a stopped run without one of its workloads.
-func (f *runFlags) commandWithout(w journal.Workload, stop runstate.Stop, d journal.Direction) shell.Line {
-	command := f.resumeCommand(d)
-	for _, pattern := range stop.PatternsWithout(w) {
-		command = command.Flag("--ignore-pod", pattern)
-	}
-
-	return command
-}
-
-// describeWorkloadStop says in a few words which workloads have stopped a run. Their table has the reasons.
-func describeWorkloadStop(workloads []journal.Workload) string {
-	which := console.Cell(workloads[0].Name)
-	if len(workloads) > 1 {
-		which += " and " + humanize.Count(len(workloads)-1, "more workload")
-	}
-
-	return which + " cannot move to other nodes"
 }
 
 // printWorkloads prints, for a last screen, how the workloads compare with those before the run, and which the run has gone on without.

@@ -64,7 +64,7 @@ func (r *terminalRun) endWith(ended string, workloads ...journal.Workload) recon
 	r.must(r.m.parseSettings(cmd))
 	r.must(r.m.flags.keepContext("atlas"))
 
-	return reconcile.Result{Ended: ended, Why: end.Why, StepNumber: step.Number, StepID: step.ID, Stop: r.view().stop, CanRollBack: true}
+	return reconcile.Result{Ended: ended, Why: end.Why, StepNumber: step.Number, StepID: step.ID, Stop: r.view().Stop, CanRollBack: true}
 }
 
 // ask begins the questions about a stop, and returns a function that waits for their end.

@@ -84,7 +84,7 @@ func (at runState) approveCurrent(ctx context.Context, s console.Streams, w runs
 	}
 
 	if later, ok := st.NextUnapproved(); ok {
-		advice += fmt.Sprintf("; to approve step %d (%s%s) ahead of time: %s", later.Number, later.ID, irreversibleNotice(later.Irreversible), at.hints.Approve(later.Number))
+		advice += fmt.Sprintf("; to approve step %d (%s%s) ahead of time: %s", later.Number, later.ID, runstate.IrreversibleNotice(later.Irreversible), at.hints.Approve(later.Number))
 	}
 
 	last, ok := st.LastApproved()
@@ -118,7 +118,7 @@ func (at runState) approve(ctx context.Context, s console.Streams, step plan.Pla
 		when = ""
 	}
 	err = at.updateControl(ctx, func(c *runstate.Control) { c.Approve(st.Pass.Number, step, w) })
-	return fmt.Sprintf("approved step %d%s: %s%s%s", step.Number, when, step.Title, irreversibleNotice(step.Irreversible),
+	return fmt.Sprintf("approved step %d%s: %s%s%s", step.Number, when, step.Title, runstate.IrreversibleNotice(step.Irreversible),
 		runstate.DowntimeNotice(at.record.Plan.Problem, step.ID)), err
 }
 
@@ -146,11 +146,4 @@ func (at runState) withdraw(ctx context.Context, steps []plan.Planned) (message 
 
 func (at runState) hasStarted(step plan.Planned) bool {
 	return !slices.ContainsFunc(at.status.NotStarted(), func(s plan.Planned) bool { return s.Number == step.Number })
-}
-
-func irreversibleNotice(irreversible bool) (clauseOrEmpty string) {
-	if irreversible {
-		return ", which cannot be undone"
-	}
-	return ""
 }

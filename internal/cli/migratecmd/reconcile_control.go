@@ -2,7 +2,6 @@ package migratecmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/lock"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/runner"
+	"github.com/muster-dev/muster/internal/migrate/show/status"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -40,7 +40,7 @@ type runFlags struct {
 }
 
 func (f *runFlags) commands() runstate.Commands {
-	return runstate.Commands{Target: f.Shell(), Short: f.short, Asks: f.omitsYes, FindKops: f.installedKops}
+	return runstate.Commands{Target: f.Shell(), Short: f.short, Asks: f.omitsYes, FindKops: f.installedKops, Run: f.runID, ResumeArgs: f.resumeArgs}
 }
 
 func (f *runFlags) saveReportCommand() shell.Line {
@@ -113,20 +113,9 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 		return out, err
 	}
 
-	local := readLocalFlags(out.record.Plan).flags
-	f.installedKops = verdict.NamedOrInstalledKops(ctx, runner.BackendsOf(ctx).Kops, f.State, slices.Concat(local[kopsFlag].Values, local[kopsBeforeFlag].Values)...)
-	f.omitsYes = question.CanAsk(s)
-	out.hints = f.commands()
-
 	out.status, err = out.record.Status(l)
 	if err != nil {
 		return out, err
-	}
-
-	st := out.status
-	isUnfinishedMigration := st.Over == "" && st.Pass.Direction == journal.Forward
-	if isUnfinishedMigration && !l.Alive(time.Now()) {
-		out.unsafe, _ = errors.AsType[*plan.FileError](out.record.Plan.Resumable(ctx, "plan "+st.Run, f.Shell(), st.Pass.Done))
 	}
 
 	runs, err := runner.CountRuns(ctx, out.store, f.Name)
@@ -135,28 +124,40 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 	}
 
 	out.history, err = runner.HistoryOf(out.record, runs)
-	f.runID = out.record.ID
-	flags := rememberedFlags(withLocalFlags(out.history))
-	f.resumeArgs, out.foreignArgs = flags.args(f.short), flags.foreignArgs()
 
-	out.kubectl = f.Shell()
-	out.kubectl.Kubeconfig, out.kubectl.Context = flags.Kubeconfig, f.Name // as kOps names a context
-	if contexts := flags.named(contextFlag).values; len(contexts) > 0 {
-		out.kubectl.Context = contexts[0]
-	}
+	reader := readerOf(ctx, runstate.Commands{Target: f.Shell(), Short: f.short, Asks: question.CanAsk(s)}, f.State, out.record, out.history)
+	out.hints, out.kubectl, out.foreignArgs = reader.Commands, reader.Kubectl, reader.ForeignArgs
+	f.omitsYes, f.installedKops, f.runID, f.resumeArgs = out.hints.Asks, out.hints.FindKops, out.hints.Run, out.hints.ResumeArgs
+	out.unsafe = out.run().CheckResumable(ctx, time.Now())
 
 	return out, err
 }
 
-// describeStop says how the run leaves the cluster if it goes no further; see [runstate.Record.Stop].
-func (at runState) describeStop(ctx context.Context, outage *journal.Outage, now time.Time) runstate.Stop {
-	stop := at.record.Stop(outage, now)
-	isWatched := at.status.Lock.Alive(now) // a live process looks after its own pods, also while it waits
-	if stop.Cause == "" || isWatched {
-		return stop
+// readerOf completes the commands of a run with what this machine remembers of it. state is the URL of the state store.
+func readerOf(ctx context.Context, c runstate.Commands, state string, record runstate.Record, h runner.History) status.Reader {
+	local := readLocalFlags(record.Plan).flags
+	c.FindKops = verdict.NamedOrInstalledKops(ctx, runner.BackendsOf(ctx).Kops, state, slices.Concat(local[kopsFlag].Values, local[kopsBeforeFlag].Values)...)
+
+	flags := rememberedFlags(withLocalFlags(h))
+	c.Run, c.ResumeArgs = record.ID, flags.args(c.Short)
+
+	kubectl := c.Target
+	kubectl.Kubeconfig, kubectl.Context = flags.Kubeconfig, c.Name // as kOps names a context
+	if contexts := flags.named(contextFlag).values; len(contexts) > 0 {
+		kubectl.Context = contexts[0]
 	}
 
-	return at.record.AddLeftovers(ctx, at.store, stop, at.kubectl)
+	return status.Reader{Commands: c, Kubectl: kubectl, ForeignArgs: flags.foreignArgs()}
+}
+
+// run returns what the views of the run are made from.
+func (at runState) run() status.Run {
+	return status.Run{Commands: at.hints, Kubectl: at.kubectl, ForeignArgs: at.foreignArgs, Record: at.record, Status: at.status, Unsafe: at.unsafe}
+}
+
+// describeStop says how the run leaves the cluster if it goes no further; see [runstate.Record.Stop].
+func (at runState) describeStop(ctx context.Context, outage *journal.Outage, now time.Time) runstate.Stop {
+	return at.run().AddLeftovers(ctx, at.store, at.record.Stop(outage, now), now)
 }
 
 // newControlCommand returns a command that calls action to steer a migration, such as pause it, and prints the result.

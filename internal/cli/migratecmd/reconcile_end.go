@@ -70,8 +70,8 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 		printUnlessEmpty(w, runstate.DescribeExtraAfterAbort(r.ExtraInstances))
 		if r.Reached > 0 {
 			var rows runstate.Rows
-			rows.Add("roll back", o.commands().PreviewRollback())
-			rows.AddCommands("plan again", o.replanCommand(cfg.Plan.Problem))
+			rows = append(rows, o.commands().PreviewRollback())
+			rows.AddCommands("plan again", o.commands().Replan(cfg.Plan.Problem))
 			fmt.Fprintf(w, "The run's other changes, up to step %d, were not undone.\n%s\n", r.Reached, rows)
 
 			if done := cfg.Plan.Steps[:min(r.Reached, len(cfg.Plan.Steps))]; cfg.Plan.Problem.Cloud == cluster.AWS && slices.ContainsFunc(plan.IDs(done), plan.StepID.Exposes) {

@@ -8,14 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/question"
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/awslogin"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/lock"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
@@ -84,49 +81,8 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 	return result, err
 }
 
-// resumeCommand returns the command that continues a run. It has --yes unless it would ask the operator.
-func (f *runFlags) resumeCommand(d journal.Direction) shell.Line {
-	t := f.Shell()
-	command := t.Muster("reconcile cluster")
-	switch {
-	case d == journal.Back:
-		command = f.commands().Rollback()
-	case d == journal.Abort:
-		command = t.Muster("reconcile abort")
-	case f.Dir != "":
-		command = t.Muster("reconcile lab")
-	case f.short:
-		command = t.Muster("migrate").Flag("--run", f.runID)
-	}
-
-	command = command.Add("%s", f.resumeArgs)
-
-	canAsk := f.short && f.Dir == "" && d != journal.Abort // muster reconcile never does
-	if canAsk && f.omitsYes {
-		return command
-	}
-	return command.Add("--yes")
-}
-
-// resumeAfterRollbackCommand returns the command that continues a run which was rolled back to a step. muster migrate --yes does not.
-func (f *runFlags) resumeAfterRollbackCommand() shell.Line {
-	if f.short && !f.omitsYes && f.Dir == "" {
-		return f.Shell().Muster("reconcile cluster").Add("%s --yes", f.resumeArgs)
-	}
-	return f.resumeCommand(journal.Forward)
-}
-
-// replanCommand returns the command that begins the migration again, after its run has ended.
-func (f *runFlags) replanCommand(p plan.Problem) shell.Line {
-	if f.short && p.To == cluster.None && p.Via != plan.Lab {
-		command := f.Shell().Muster("migrate")
-		if p.IsDirect() {
-			command = command.Add("--%s %s", cmdflags.ToKopsFlag, p.ToKops)
-		}
-		return command
-	}
-	return p.ReplanCommand(f.Shell())
-}
+// resumeCommand is [runstate.Commands.Resume].
+func (f *runFlags) resumeCommand(d journal.Direction) shell.Line { return f.commands().Resume(d) }
 
 func atTheKeyboard(by string) runstate.Request {
 	return runstate.Request{By: by, At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}

@@ -5,16 +5,11 @@ import (
 	"fmt"
 
 	"github.com/muster-dev/muster/internal/migrate/record/lock"
-	"github.com/muster-dev/muster/internal/shell"
 )
-
-func (f *runFlags) unlockCommand() shell.Line {
-	return f.Shell().Muster("reconcile unlock").Add("--force")
-}
 
 // unlockAdvice says what to do about a lock that a process has left behind.
 func (f *runFlags) unlockAdvice() string {
-	return "the process that has the lock no longer runs on this machine; unlock with: " + f.unlockCommand().String()
+	return "the process that has the lock no longer runs on this machine; unlock with: " + f.commands().Unlock().String()
 }
 
 // adviseOnLock says what to do if an error is that another process has the lock. It returns any other error as it is.
@@ -27,5 +22,5 @@ func (f *runFlags) adviseOnLock(err error) error {
 		return fmt.Errorf("%s is %w; %s", f.Name, err, f.unlockAdvice())
 	}
 
-	return fmt.Errorf("%s is %w; if that process no longer runs, wait for the lock to expire, or remove it: %s", f.Name, err, f.unlockCommand())
+	return fmt.Errorf("%s is %w; if that process no longer runs, wait for the lock to expire, or remove it: %s", f.Name, err, f.commands().Unlock())
 }

@@ -3,6 +3,7 @@ package migratecmd
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -18,29 +19,25 @@ func (v statusView) printFacts(w io.Writer) {
 	awaitsApproval = awaitsApproval && v.State == journal.StateAwaitingApproval
 	var rows runstate.Rows
 	switch {
-	case len(v.stop.Workloads) > 0: // their table needs the room
+	case len(v.Stop.Workloads) > 0: // their table needs the room
 		rows.Add("Current", console.Cell(v.Step))
-		rows.Add("Reason", lists.Map(v.reasons(), console.Cell)...)
-		if v.rollback != nil {
-			rows.Add("Rollback", v.rollback.Summary())
+		rows.Add("Reason", lists.Map(v.Reasons(), console.Cell)...)
+		if v.Rollback != nil {
+			rows.Add("Rollback", v.Rollback.Summary())
 		}
 	case !awaitsApproval:
-		v.addCurrentStepRows(&rows)
+		rows = v.StepRows()
 	}
 
-	if v.Outage != nil {
-		addOutageRows(&rows, *v.Outage)
-	}
-
-	v.addRequests(&rows)
+	rows = slices.Concat(rows, v.OutageRows(), v.RequestRows())
 	if len(rows) > 0 {
 		fmt.Fprintln(w, rows)
 	}
 
 	if awaitsApproval {
 		printBriefing(w, prompt.Briefing(v.at.hints))
-	} else if stop := v.stop.String(); stop != "" {
-		table := runstate.WorkloadTable{Workloads: v.stop.Workloads, AsOf: v.stop.CountedAt, Kubectl: v.at.kubectl}
+	} else if stop := v.Stop.String(); stop != "" {
+		table := runstate.WorkloadTable{Workloads: v.Stop.Workloads, AsOf: v.Stop.CountedAt, Kubectl: v.at.kubectl}
 		fmt.Fprintf(w, "\n%s\n", joinParagraphs(table.String(), stop))
 	}
 

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/lock"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
+	"github.com/muster-dev/muster/internal/migrate/show/status"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -54,7 +55,7 @@ func (o *reconcileOptions) describeInterrupt(r reconcile.Result, cfg reconcile.C
 
 // describeWorkloads returns the table of the workloads with which a run has ended; empty if there are none.
 func (o *reconcileOptions) describeWorkloads(r reconcile.Result, d journal.Direction) string {
-	table := o.workloadTable(r.Stop, d, o.verifiedShell())
+	table := o.commands().WorkloadTable(r.Stop, d, o.verifiedShell())
 	if time.Since(r.Stop.CountedAt) > time.Minute { // by an earlier process
 		table.AsOf = r.Stop.CountedAt
 	}
@@ -75,30 +76,8 @@ func (o *reconcileOptions) describeStop(r reconcile.Result, d journal.Direction,
 		rows.AddCommands("inspect", inspect...)
 	}
 
-	o.addWaysOn(&rows, r.Stop, d, r.CanRollBack)
+	rows = append(rows, o.commands().WaysOn(r.Stop, d, r.CanRollBack)...)
 	return joinParagraphs(r.Stop.String(), rows.String())
-}
-
-// addWaysOn adds the commands that a stop's first instruction names.
-func (f *runFlags) addWaysOn(rows *runstate.Rows, stop runstate.Stop, d journal.Direction, canRollBack bool) {
-	if !stop.Overdue {
-		rows.AddCommands("resume", f.resumeCommand(d))
-	}
-	if len(stop.Workloads) == 1 && len(stop.Workloads[0].IgnorePods) > 0 { // the table of several has a command for each
-		rows.AddCommands("without it", f.commandWithout(stop.Workloads[0], stop, d))
-	}
-
-	switch {
-	case !canRollBack, stop.Cluster == runstate.EtcdDataLost: // a rollback brings no data back
-	case stop.Cluster == runstate.APIDown:
-		rows.AddCommands("roll back", f.commands().Rollback().Add("--yes"))
-	default:
-		rows.Add("roll back", f.commands().PreviewRollback())
-	}
-
-	if stop.Cause == runstate.CauseChanged && d != journal.Abort {
-		rows.AddCommands("abort", f.Shell().Muster("reconcile abort").Add("--yes"))
-	}
 }
 
 // describeSuccessors returns what is known of the new control-plane instances during an outage; empty for nil.
@@ -149,7 +128,7 @@ func describeCause(w io.Writer, r reconcile.Result, cfg reconcile.Config) string
 	_, title, _ := strings.Cut(r.Step, ", ") // which the only action of a step repeats
 	why, evidence, _ := strings.Cut(strings.TrimPrefix(r.Why, title+": "), "\n")
 	if r.Stop.Cause == runstate.CauseWorkload && len(r.Stop.Workloads) > 0 {
-		why = describeWorkloadStop(r.Stop.Workloads)
+		why = status.DescribeWorkloadStop(r.Stop.Workloads)
 	}
 	if len(r.Changed) > 0 {
 		why += " (" + strings.Join(r.Changed, "; ") + ")"

@@ -44,7 +44,7 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 		if r.Ended != runstate.EndedWaiting || r.Prompt == nil {
 			t.Fatalf("ended %+v; want a prompt", r)
 		}
-		want := runstate.Rows{
+		want := strings.Join([]string{
 			"  Verified     4 workers replaced",
 			"               the node is Ready (step 8, 00:00 UTC)",
 			"               a new node would join (step 10, 00:00 UTC)",
@@ -60,12 +60,12 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 			"  approve      muster reconcile approve atlas --step 12",
 			"  then resume  RESUME",
 			"  roll back    dry run: muster reconcile rollback atlas",
-		}
-		if diff := cmp.Diff(want, r.Prompt.Lines(runstate.Commands{Name: "atlas"}, shell.Command("RESUME"))); diff != "" {
+		}, "\n")
+		if diff := cmp.Diff(want, r.Prompt.Lines(runstate.Commands{Name: "atlas"}, shell.Command("RESUME")).String()); diff != "" {
 			t.Errorf("prompt (-want +got):\n%s", diff)
 		}
 		later, _ := s.record(t).ApprovalPrompt()
-		if diff := cmp.Diff(want, later.Lines(runstate.Commands{Name: "atlas"}, shell.Command("RESUME"))); diff != "" {
+		if diff := cmp.Diff(want, later.Lines(runstate.Commands{Name: "atlas"}, shell.Command("RESUME")).String()); diff != "" {
 			t.Errorf("prompt from the state store alone (-want +got):\n%s", diff)
 		}
 
@@ -74,7 +74,7 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 			t.Errorf("an approved step has the prompt %+v", p)
 		}
 		last := s.run(t).Prompt
-		if text := strings.Join(last.Lines(runstate.Commands{Name: "atlas"}, shell.Line{}), "\n"); !last.NoRollback || last.Replaced != (runstate.NodeCount{Workers: 4, ControlPlane: 3}) ||
+		if text := last.Lines(runstate.Commands{Name: "atlas"}, shell.Line{}).String(); !last.NoRollback || last.Replaced != (runstate.NodeCount{Workers: 4, ControlPlane: 3}) ||
 			!strings.Contains(text, "no rollback afterwards") || !strings.Contains(text, "roll back  ") || strings.Contains(text, "resume") {
 			t.Errorf("the last prompt is\n%s\nwant all nodes, the last chance to roll back, and no resume", text)
 		}
@@ -98,7 +98,7 @@ func TestARunThatWaitsShowsThePrompt(t *testing.T) {
 			t.Fatalf("ended %+v; want it to wait until it is interrupted", r)
 		}
 		p, _ := s.record(t).ApprovalPrompt()
-		if diff := cmp.Diff(p.Lines(runstate.Commands{Name: "atlas.k8s.local"}, shell.Line{}), runstate.Rows(strings.Split(<-shown.how, "\n"))); diff != "" {
+		if diff := cmp.Diff(p.Lines(runstate.Commands{Name: "atlas.k8s.local"}, shell.Line{}).String(), <-shown.how); diff != "" {
 			t.Errorf("shown (-want +got):\n%s", diff)
 		}
 	})

@@ -11,6 +11,9 @@ type Commands struct {
 	Asks bool
 	// FindKops returns this machine's binary of a version of kOps, or "". Default: the machine has none.
 	FindKops func(version string) string
+	// Run is the ID of the run that a command resumes, and ResumeArgs are the flags that the command needs for that.
+	Run        string
+	ResumeArgs shell.Line
 }
 
 // withKops returns the target with a version of kOps.
@@ -40,10 +43,10 @@ func (c Commands) Approve(step int) shell.Line { return c.line("approve").Add("-
 // Rollback returns the command of a rollback, without --yes.
 func (c Commands) Rollback() shell.Line { return c.line("rollback") }
 
-// PreviewRollback is [Commands.Rollback], after a remark that it changes nothing unless it asks first.
-func (c Commands) PreviewRollback() string {
+// PreviewRollback returns the row of [Commands.Rollback], with a remark that it changes nothing unless it asks first.
+func (c Commands) PreviewRollback() Row {
 	if c.Short && c.Asks {
-		return c.Rollback().String()
+		return Row{Label: "roll back", Text: c.Rollback().String(), Kind: CommandRow}
 	}
-	return "dry run: " + c.Rollback().String()
+	return Row{Label: "roll back", Text: "dry run: " + c.Rollback().String(), Kind: AdviceRow}
 }

@@ -129,25 +129,25 @@ func journaledAdvice(entries []journal.Entry, s plan.Planned) []string {
 
 func clockTime(t time.Time) string { return t.UTC().Format("15:04 MST") }
 
-// Lines returns the prompt as text, with the commands that answer it. resume is the command that starts the run again; empty
-// while a process waits.
+// Lines returns [ApprovalPrompt.Facts] and [ApprovalPrompt.Answers], with an empty line between them.
 func (p ApprovalPrompt) Lines(c Commands, resume shell.Line) Rows {
-	rows := p.facts(c)
-	rows.Add("Rollback", p.rollbackCost)
-	rows.Add("Meanwhile", p.restrictions...)
-	rows = append(rows, "")
+	return slices.Concat(p.Facts(c), Rows{{}}, p.Answers(c, resume))
+}
+
+// Answers returns the commands that answer the prompt. resume is the command that starts the run again; empty while a process waits.
+func (p ApprovalPrompt) Answers(c Commands, resume shell.Line) (rows Rows) {
 	rows.AddCommands("approve", c.Approve(p.Step))
 	if !resume.IsZero() {
 		rows.AddCommands("then resume", resume)
 	}
 	if p.canRollBack {
-		rows.Add("roll back", c.PreviewRollback())
+		rows = append(rows, c.PreviewRollback())
 	}
 	return rows
 }
 
-// facts returns what was verified, what the step does, and what to check first.
-func (p ApprovalPrompt) facts(c Commands) Rows {
+// Facts returns what was verified, what the step does, what to check first, and what a rollback costs.
+func (p ApprovalPrompt) Facts(c Commands) Rows {
 	downtime := "no API downtime"
 	if !p.Downtime.IsZero() {
 		downtime = "API downtime: " + p.Downtime.Description
@@ -161,9 +161,11 @@ func (p ApprovalPrompt) facts(c Commands) Rows {
 	if p.Workloads.IsKnown() {
 		rows.Add("Workloads", p.describeWorkloads())
 	}
-	rows.Add("Your edits", p.Account.Reminder(c.Target, p.run)...)
+	rows.AddAdvice("Your edits", p.Account.Reminder(c.Target, p.run)...)
 	rows.Add("Next", next...)
-	rows.Add("Check first", p.checklist(c)...)
+	rows.AddAdvice("Check first", p.checklist(c)...)
+	rows.Add("Rollback", p.rollbackCost)
+	rows.Add("Meanwhile", p.restrictions...)
 	return rows
 }
 
@@ -201,23 +203,13 @@ func (p ApprovalPrompt) describeVerifiedSoFar() (lines []string) {
 	return lines
 }
 
-// Rows are indented lines with a column of labels.
-type Rows []string
-
-// Add appends indented lines to a two-column text, with label in the left column of the first line.
-func (r *Rows) Add(label string, lines ...string) {
-	for _, line := range lines {
-		*r = append(*r, fmt.Sprintf("  %-11s  %s", label, line))
-		label = ""
+// IrreversibleNotice returns the clause that follows the name of a step which cannot be undone; empty for any other step.
+func IrreversibleNotice(irreversible bool) string {
+	if irreversible {
+		return ", which cannot be undone"
 	}
+	return ""
 }
-
-// AddCommands is [Rows.Add] for commands.
-func (r *Rows) AddCommands(label string, commands ...shell.Line) {
-	r.Add(label, lists.Map(commands, shell.Line.String)...)
-}
-
-func (r Rows) String() string { return strings.Join(r, "\n") }
 
 // DowntimeNotice returns the announcement of a step's API downtime, to be appended to a sentence about the step; empty if
 // the step causes none.

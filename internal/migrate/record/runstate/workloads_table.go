@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -34,27 +35,36 @@ func (t WorkloadTable) String() string {
 	}
 
 	name, pods := "WORKLOAD", ""
-	if !t.AsOf.IsZero() {
-		name += ", as of " + clockTime(t.AsOf)
+	if asOf := t.DescribeAsOf(); asOf != "" {
+		name += ", " + asOf
 	}
 	if t.Workloads[0].Pods != nil {
 		pods = "READY PODS"
 	}
 
-	rows := Rows{formatWorkloadRow(name, pods)}
+	lines := []string{formatWorkloadRow(name, pods)}
 	for _, w := range t.Workloads {
-		rows = append(rows, formatWorkloadRow(w.Name, DescribePods(w)))
-		t.addDetails(&rows, w)
+		lines = append(lines, formatWorkloadRow(w.Name, DescribePods(w)))
+		lines = append(lines, lists.Map(t.Details(w), Row.String)...)
 	}
 
-	return rows.String()
+	return strings.Join(lines, "\n")
+}
+
+// DescribeAsOf says when the pods were counted; empty if that was just now.
+func (t WorkloadTable) DescribeAsOf() string {
+	if t.AsOf.IsZero() {
+		return ""
+	}
+	return "as of " + clockTime(t.AsOf)
 }
 
 func formatWorkloadRow(name, pods string) string {
 	return strings.TrimRight(fmt.Sprintf("%-*s  %s", podsColumn-2, oneLine(name), pods), " ")
 }
 
-func (t WorkloadTable) addDetails(rows *Rows, w journal.Workload) {
+// Details returns the reason of one of the workloads, and what the operator can do.
+func (t WorkloadTable) Details(w journal.Workload) (rows Rows) {
 	reason := oneLine(w.Reason)
 	if strings.HasPrefix(reason, "has ") { // it begins with the pods, and continues the workload's name
 		reason = "it " + reason
@@ -63,18 +73,20 @@ func (t WorkloadTable) addDetails(rows *Rows, w journal.Workload) {
 		rows.Add("reason", reason)
 	}
 
-	var fix []string
+	label := "what to do"
 	if w.Advice != "" {
-		fix = append(fix, oneLine(w.Advice))
+		rows.Add(label, oneLine(w.Advice))
+		label = ""
 	}
 	if len(w.Command) > 0 {
-		fix = append(fix, t.Kubectl.Kubectl("%s", w.Command).String())
+		rows.AddCommands(label, t.Kubectl.Kubectl("%s", w.Command))
 	}
-	rows.Add("what to do", fix...)
 
 	if t.Without != nil && len(w.IgnorePods) > 0 {
 		rows.AddCommands("without it", t.Without(w))
 	}
+
+	return rows
 }
 
 // oneLine keeps text from the cluster from adding rows or columns to a table.

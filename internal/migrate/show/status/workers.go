@@ -1,4 +1,4 @@
-package migratecmd
+package status
 
 import (
 	"fmt"
@@ -9,23 +9,23 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
-// soakEnd returns when the run goes on, if its process waits for the soak; otherwise zero.
-func (v statusView) soakEnd() time.Time {
+// SoakEnd returns when the run goes on, if its process waits for the soak; otherwise zero.
+func (v View) SoakEnd() time.Time {
 	if v.State != journal.StateRunning {
 		return time.Time{}
 	}
-	return v.at.record.SoakEnd(v.AsOf)
+	return v.Record.SoakEnd(v.AsOf)
 }
 
-func (v statusView) describeSoak(end time.Time) string {
+func (v View) describeSoak(end time.Time) string {
 	minutes := max(int(end.Sub(v.AsOf).Round(time.Minute).Minutes()), 1)
 	return fmt.Sprintf("the workloads soak on the new workers; the run goes on at about %s UTC, in %s", end.UTC().Format("15:04"), humanize.Minutes(minutes))
 }
 
 // describeExtraInstances says how many old workers run beside their successors. It is empty if there are none, or if a stop says so.
-func (v statusView) describeExtraInstances() string {
-	switch n := v.at.status.ExtraInstances; {
-	case n == 0, v.stop.Cause != "":
+func (v View) describeExtraInstances() string {
+	switch n := v.Status.ExtraInstances; {
+	case n == 0, v.Stop.Cause != "":
 		return ""
 	case v.State == journal.StateAborted:
 		return runstate.DescribeExtraAfterAbort(n)
