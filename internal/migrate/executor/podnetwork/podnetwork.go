@@ -5,7 +5,8 @@
 // refused connection shows that packets travel both ways.
 //
 // The first new worker of each group must also have a pod that resolves a Service's name, unless that fails on an old node too. A kubelet
-// can be Ready while it gives pods the wrong resolver (https://github.com/kubernetes/kops/pull/19046).
+// can be Ready while it gives pods the wrong resolver (https://github.com/kubernetes/kops/pull/19046). A rollback has no such test,
+// nor has a cluster without CoreDNS.
 package podnetwork
 
 import (

@@ -11,7 +11,8 @@ import (
 )
 
 // AnnotationSuccessor is on a node whose scale-down Muster has disabled, because the node waits for the pods of an old one. It is not a
-// label, since Cluster Autoscaler compares the labels of nodes to find similar groups.
+// label, since Cluster Autoscaler compares the labels of nodes to find similar groups. A node that registers while Muster is not running
+// lacks it, so Cluster Autoscaler may remove that node.
 const AnnotationSuccessor = "muster.dev/successor"
 
 // IsMarkedAsSuccessor reports whether a node has [AnnotationSuccessor].
