@@ -348,24 +348,16 @@ func (p *pod) setWorks(works bool, now time.Time) {
 		p.double.double, p.double = nil, nil
 	}
 
-	w.settleAccount()
+	w.settleAccount(now)
 	w.timeOutage(now)
 }
 
-func (w *workload) timeOutage(now time.Time) {
-	isDown := w.record.Ready == 0 && w.Replicas > 0 && w.replacesPods()
-
-	switch {
-	case isDown:
-		w.downSince = now
-	case !w.downSince.IsZero():
-		w.record.LongestDown = max(w.record.LongestDown, now.Sub(w.downSince))
-		w.downSince = time.Time{}
+// settleAccount forgets the missing pods that the workload no longer wants. One that wants none is not down.
+func (w *workload) settleAccount(now time.Time) {
+	if w.Replicas == 0 {
+		w.timeOutage(now)
 	}
-}
 
-// settleAccount forgets the missing pods that the workload no longer wants.
-func (w *workload) settleAccount() {
 	w.missing = max(0, min(w.missing, w.wantedReady()-w.record.Ready))
 	w.missingOrigins = w.missingOrigins[max(0, len(w.missingOrigins)-w.missing):]
 	if w.missing == 0 {

@@ -36,9 +36,9 @@ type workload struct {
 	served      bool
 	servedSince time.Time
 
-	downSince time.Time
-	record    Record
-	history   []string
+	outageClock
+	record  Record
+	history []string
 	// missing counts the evicted pods that are not back. evictedFrom counts the evictions since none was missing.
 	missing     int
 	evictedFrom map[*node]int
@@ -135,7 +135,7 @@ func (c *Cluster) scale(w *workload, replicas int) {
 	w.noteSetback(replicas-w.Replicas, c.now)
 	w.Replicas = replicas
 	w.top.resize(replicas)
-	w.settleAccount()
+	w.settleAccount(c.now)
 	c.queueSync(w)
 }
 

@@ -215,7 +215,7 @@ func Start(server *kubetest.Server, seed uint64, workloads ...Workload) *Cluster
 		w.record.ReadyAtStart = w.record.Ready
 		w.record.LeastReady = w.record.Ready
 		w.record.MostPods = len(w.activePods(nil))
-		w.record.LongestDown, w.downSince = 0, time.Time{}
+		w.record.LongestDown, w.downSince, w.outages = 0, time.Time{}, nil
 
 		if w.FullQuota {
 			c.podQuotas[w.Namespace] = c.countForQuota(w.Namespace)
@@ -256,7 +256,7 @@ func (c *Cluster) Delete(key string) {
 	w := c.mustFind(key)
 	c.note(w, "deleted")
 	w.deleted, w.Replicas, w.Budget = true, 0, nil
-	w.settleAccount()
+	w.settleAccount(c.now)
 	c.queueClaim(w)
 }
 

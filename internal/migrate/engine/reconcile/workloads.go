@@ -46,7 +46,7 @@ func (d *driver) compareWorkloads(ctx context.Context, step string) error {
 
 	reading, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
-	total, short, err := d.Census.Compare(reading)
+	total, short, err := d.Census.Compare(recorder{d, runstate.Origin{Step: step}}.attach(reading))
 	if errors.Is(err, ErrNoCensus) {
 		return nil
 	}

@@ -40,6 +40,8 @@ type rollCluster struct {
 	notChecked sync.Map
 	// watch follows the evicted pods. It is nil outside a step.
 	watch *workload.Watch
+	// outages measures how long workloads are down. It is set with watch.
+	outages *workload.Meter
 	// workers keeps workers in the load balancers that need them. It is nil unless the step replaces workers.
 	workers *guardedWorkers
 	// causes has the cluster's reasons for failures that last.

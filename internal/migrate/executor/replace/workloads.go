@@ -2,18 +2,21 @@ package replace
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/workload"
+	"github.com/muster-dev/muster/internal/migrate/executor/census"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
-// newWatch returns what moves the pods of a roll.
+// newWatch returns what moves the pods of a roll, and sets what measures their outages.
 func (c *rollCluster) newWatch(o roll.Options) *workload.Watch {
 	record, sup := c.env.Evictions(), c.sup
+	c.outages = census.New(c.env).NewMeter()
 
 	config := workload.Config{
 		Rules: workload.Rules{
@@ -22,6 +25,9 @@ func (c *rollCluster) newWatch(o roll.Options) *workload.Watch {
 		},
 		Client: c.env.Kube, Controls: c.controls, Began: c.env.Began, GiveUp: sup.GiveUp, Log: sup.Note,
 		RecordStops: func(ctx context.Context, reasons map[string]string) error {
+			if err := c.outages.ExpectEvictions(sup.Recording(ctx), slices.Collect(maps.Keys(reasons))); err != nil {
+				return err
+			}
 			return reconcile.RecordStoppingPods(sup.Recording(ctx), reasons)
 		},
 		Load: func(ctx context.Context, value any) error { return c.env.ReadJSON(ctx, record, value) },
@@ -42,6 +48,10 @@ func (c *rollCluster) newWatch(o roll.Options) *workload.Watch {
 // watchPods returns the workloads whose pods are moving. It journals whether one lacks pods and is stuck, so that a stop is urgent even if
 // this process is killed.
 func (c *rollCluster) watchPods(ctx context.Context, s roll.Snapshot, pods []workload.Pod) ([]roll.Absence, error) {
+	if err := c.outages.Observe(c.sup.Recording(ctx), s, pods); err != nil {
+		return nil, err
+	}
+
 	absences, err := c.watch.Observe(ctx, s, pods)
 	if err != nil {
 		return nil, err

@@ -18,10 +18,14 @@ type Workloads struct {
 	Comparison *journal.Comparison `json:"comparison,omitempty"`
 	// GivenUp are the workloads that the run has gone on without.
 	GivenUp []journal.Workload `json:"givenUp,omitempty"`
+	// Outages is nil if they were not measured, as in a run of an earlier release.
+	Outages *Outages `json:"outages,omitempty"`
 }
 
 // WorkloadsOf returns what a journal says about the cluster's applications.
 func WorkloadsOf(entries []journal.Entry) (w Workloads) {
+	w.Outages = outagesOf(entries)
+
 	listed := map[string]bool{}
 	for _, e := range entries {
 		var comparison journal.Comparison

@@ -317,7 +317,7 @@ func (b *builder) addNote(e journal.Entry, d journal.NoteDetail) error {
 	if e.Result == runstate.ResultAPIDown || e.Result == runstate.ResultAPIUp || e.Result == runstate.ResultClusterState {
 		return nil // see [journal.RunState.Outage] and [runstate.Stop]
 	}
-	if e.Result == runstate.ResultGivenUp || e.Result == runstate.ResultWorkloads {
+	if e.Result == runstate.ResultGivenUp || e.Result == runstate.ResultWorkloads || e.Result == runstate.ResultOutages {
 		return nil // see [Migration.Workloads]
 	}
 	if e.Result == runstate.ResultStoppingPods {

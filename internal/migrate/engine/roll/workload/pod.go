@@ -60,9 +60,9 @@ type Pod struct {
 	startup time.Duration
 
 	live, terminating bool
-	// graceEnds is when it should have ended, if it is terminating.
-	graceEnds time.Time
-	ready     bool
+	// deleted is when it began to terminate, and graceEnds when it should have ended. Both are zero unless it is terminating.
+	deleted, graceEnds time.Time
+	ready              bool
 	// readyChanged is when it last became ready or unready, and wasReady is true if it has ever been ready.
 	readyChanged time.Time
 	wasReady     bool
@@ -92,7 +92,9 @@ func Summarize(p *corev1.Pod) Pod {
 	}
 	s.owner, s.workload = health.OwnersOf(p)
 	if s.terminating {
+		grace := *cmp.Or(p.DeletionGracePeriodSeconds, new(int64))
 		s.graceEnds = p.DeletionTimestamp.Time
+		s.deleted = s.graceEnds.Add(-time.Duration(grace) * time.Second)
 	}
 	s.isTrial = p.Labels[health.LabelTrial] != ""
 	s.passedTrial = s.isTrial && nextpod.HasPassed(p)
