@@ -1,6 +1,7 @@
 // Package gate builds gates from what an operator already has: a command, a Prometheus
 // query. It only returns verdicts; package reconcile decides what they stop. A check
-// that cannot be made, or has no result, is unknown and never a pass.
+// that cannot be made, or has no result, is unknown and never a pass. A [Command] also
+// serves to notify the operator.
 package gate
 
 import (
@@ -40,28 +41,67 @@ const (
 
 // Exec parses a gate from NAME=COMMAND. The command is split at spaces, with quotes as
 // in a shell, and run without one in dir, or in the working directory if that is empty. Exit code 0
-// passes, 1 fails, and anything else is unknown.
+// passes, 1 fails, and anything else is unknown. The command learns the moment from its environment.
 func Exec(text, dir string) (reconcile.Gate, error) {
 	name, command, ok := strings.Cut(text, "=")
 	if !ok || name == "" {
 		return reconcile.Gate{}, fmt.Errorf("%q; want NAME=COMMAND", redact.Text(text))
 	}
-	argv, err := splitWords(command)
+
+	c, err := ParseCommand(command, dir)
 	if err != nil {
 		return reconcile.Gate{}, fmt.Errorf("check %s: %w", name, err)
 	}
-	if len(argv) == 0 {
-		return reconcile.Gate{}, fmt.Errorf("check %s: no command", name)
+
+	checkAt := func(ctx context.Context, m reconcile.Moment) (journal.Verdict, string) {
+		return c.run(ctx, checkTimeout, environmentAt(m), nil)
 	}
+	check := func(ctx context.Context) (journal.Verdict, string) {
+		return checkAt(ctx, reconcile.Moment{When: reconcile.InDryRun})
+	}
+
+	return reconcile.Gate{Name: name, Within: defaultWithin, Every: defaultEvery, Check: check, CheckAt: checkAt}, nil
+}
+
+// environmentAt returns the variables that describe a moment. Those that do not apply are empty, so that none is inherited.
+func environmentAt(m reconcile.Moment) []string {
+	return []string{
+		"MUSTER_WHEN=" + string(m.When),
+		"MUSTER_STEP=" + string(m.Step),
+		"MUSTER_NODE=" + m.Node,
+		"MUSTER_REPLACED=" + strings.Join(m.Replaced, " "),
+	}
+}
+
+// A Command is a program of the operator's, with its arguments.
+type Command struct {
+	argv []string
+	dir  string
+}
+
+// ParseCommand parses a command as [Exec] does, and fails if its program cannot be started.
+func ParseCommand(text, dir string) (Command, error) {
+	argv, err := splitWords(text)
+	if err != nil {
+		return Command{}, err
+	}
+	if len(argv) == 0 {
+		return Command{}, errors.New("no command")
+	}
+
 	if program := argv[0]; dir != "" && filepath.Base(program) != program && !filepath.IsAbs(program) {
 		argv[0] = filepath.Join(dir, program)
 	}
-	if err := checkProgram(argv[0]); err != nil {
-		return reconcile.Gate{}, fmt.Errorf("check %s: %w", name, err)
+
+	return Command{argv, dir}, checkProgram(argv[0])
+}
+
+// Send runs the command with some text as its standard input. It fails unless the command exits with 0 in time.
+func (c Command) Send(ctx context.Context, timeout time.Duration, input io.Reader) error {
+	if verdict, reason := c.run(ctx, timeout, nil, input); verdict != journal.Pass {
+		return errors.New(reason)
 	}
-	return reconcile.Gate{Name: name, Within: defaultWithin, Every: defaultEvery, Check: func(ctx context.Context) (journal.Verdict, string) {
-		return runCommand(ctx, argv, dir)
-	}}, nil
+	return nil
 }
 
 // checkProgram refuses a program that is missing, or a script that an editor has saved in a form that the kernel cannot start.
@@ -87,18 +127,21 @@ func checkProgram(name string) error {
 	return nil
 }
 
-// runCommand runs an operator's check: exit code 0 passes, 1 fails, anything else is unknown. The text is why.
-func runCommand(ctx context.Context, argv []string, dir string) (journal.Verdict, string) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+// run runs the command with further environment variables: exit code 0 passes, 1 fails, anything else is unknown. The text is why.
+func (c Command) run(ctx context.Context, timeout time.Duration, variables []string, input io.Reader) (journal.Verdict, string) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	cmd := exec.Command(argv[0], argv[1:]...)
+
+	cmd := exec.Command(c.argv[0], c.argv[1:]...)
 	var out tailBuffer
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &out
+	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.dir, input, &out, &out
+	cmd.Env = append(cmd.Environ(), variables...)
+
 	err := subprocess.Run(ctx, cmd, time.Second)
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		return journal.Unknown, appendRedactedOutput(fmt.Sprintf("the command did not finish within %s", humanize.Duration(checkTimeout)), out.last)
+		return journal.Unknown, appendRedactedOutput(fmt.Sprintf("the command did not finish within %s", humanize.Duration(timeout)), out.last)
 	case err == nil:
 		return journal.Pass, appendRedactedOutput("exit code 0", out.last)
 	case errors.As(err, &exit) && exit.ExitCode() == 1:

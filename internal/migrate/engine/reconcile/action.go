@@ -66,7 +66,7 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 	if doErr != nil {
 		out.Error = doErr.Error()
 	} else {
-		failed, err = d.checkAction(ctx, s, a)
+		failed, err = d.checkAction(ctx, s, a, momentAfter(s, a))
 	}
 
 	failure := cmp.Or(out.Error, describeFailedCheck(failed))
@@ -80,7 +80,7 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 
 		turn, err = resultOf(d.awaitManualAction(ctx, s, a, missing))
 		if turn.Ended == "" && err == nil {
-			failed, err = d.checkAction(ctx, s, a)
+			failed, err = d.checkAction(ctx, s, a, momentAfter(s, a))
 			failure = describeFailedCheck(failed)
 		}
 	}

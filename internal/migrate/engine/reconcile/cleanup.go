@@ -57,7 +57,7 @@ func (d *driver) cleanUpOpenActions(ctx context.Context) (cleaned bool, err erro
 
 	// A roll is cleaned up even if it is not open: a journal may have only its replacements.
 	if i := slices.IndexFunc(actions, func(a Action) bool { return a.Roll != nil }); i >= 0 {
-		roller, sup := d.newRoller(s, actions[i], &outputLog{progress: d.Progress})
+		roller, sup := d.newRoller(s, actions[i], &outputLog{progress: d.Progress}, nil)
 		return true, d.abandonAction(ctx, s, actions[i], roller.CleanUp, sup)
 	}
 

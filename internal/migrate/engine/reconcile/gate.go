@@ -23,6 +23,9 @@ type Gate struct {
 	NeedsAPI bool
 	// Check checks once. It changes nothing. The reason is evidence.
 	Check func(ctx context.Context) (verdict journal.Verdict, reason string)
+	// CheckAt, if set in one of [Config.Gates], takes the place of Check in a run. Such a gate is also checked before the pods of each node
+	// move, and may then prepare that node; see [NodeGates]. It is called for several nodes at once.
+	CheckAt func(ctx context.Context, m Moment) (verdict journal.Verdict, reason string)
 }
 
 // Besides the journal's verdicts, [Gate.Check] can return these, which also say whether checking again can help.

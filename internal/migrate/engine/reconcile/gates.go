@@ -15,7 +15,7 @@ import (
 
 // checkAction runs the checks after an action: its own, then API availability, then the operator's custom ones. It returns the result of the
 // first that does not pass. Only an action's own checks say whether it has done its work.
-func (d *driver) checkAction(ctx context.Context, s plan.Planned, a Action) (failed *journal.GateResult, err error) {
+func (d *driver) checkAction(ctx context.Context, s plan.Planned, a Action, m Moment) (failed *journal.GateResult, err error) {
 	own := slices.DeleteFunc(slices.Clone(a.Gates), func(g Gate) bool { return g.NeedsAPI && d.isWithoutAPI() })
 	failed, err = d.checkGates(ctx, s, a, own)
 	if err != nil || ctx.Err() != nil {
@@ -37,7 +37,7 @@ func (d *driver) checkAction(ctx context.Context, s plan.Planned, a Action) (fai
 		return failed, err
 	}
 
-	return d.checkGates(ctx, s, a, append(d.availabilityGates(s), d.Gates...))
+	return d.checkGates(ctx, s, a, append(d.availabilityGates(s), d.operatorGates(m)...))
 }
 
 // checkGates checks gates in order until one does not pass, and journals each
@@ -51,9 +51,7 @@ func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates
 			return nil, nil // interrupted, which says nothing about the gate
 		}
 
-		d.Progress.Gate(a.Node, answer)
-		e := journal.Entry{Kind: journal.Gate, Step: journal.StepKey(s), Action: a.ID, Result: string(answer.Verdict)}
-		if err := d.appendEntry(e, journal.GateDetail{Name: answer.Name, Reason: answer.Reason, Took: answer.Took}); err != nil {
+		if err := d.recordGate(s, a, answer); err != nil {
 			return nil, err
 		}
 		if answer.Verdict != journal.Pass {
@@ -62,6 +60,14 @@ func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates
 	}
 
 	return nil, nil
+}
+
+// recordGate reports and journals the result of a gate.
+func (d *driver) recordGate(s plan.Planned, a Action, answer journal.GateResult) error {
+	d.Progress.Gate(a.Node, answer)
+
+	e := journal.Entry{Kind: journal.Gate, Step: journal.StepKey(s), Action: a.ID, Result: string(answer.Verdict)}
+	return d.appendEntry(e, journal.GateDetail{Name: answer.Name, Reason: answer.Reason, Took: answer.Took})
 }
 
 func describeFailedCheck(g *journal.GateResult) string {
@@ -83,7 +89,7 @@ func (d *driver) stepGates(s plan.Planned) []Gate {
 	return d.StepGates(s)
 }
 
-// gateSubject is the subject of the wait for a gate. Gates are checked one at a time.
+// gateSubject is the subject of the wait for a gate. Gates are checked one at a time, except for [NodeGates].
 const gateSubject = "check"
 
 // withWaitLogging returns a gate that reports what it waits for. It logs that at most once a minute, and only if it has changed.

@@ -41,6 +41,8 @@ type Supervisor interface {
 	GiveUp(workload, why string) error
 	// LeaveWorkloads is told which workloads a cleanup has left unable to move, or without some of their pods.
 	LeaveWorkloads([]roll.Absence)
+	// NodeGates returns the operator's checks that come before the pods of a node move; nil if there are none.
+	NodeGates() *NodeGates
 }
 
 // Recoverer is an executor that can bring the API back in a rollback.

@@ -55,6 +55,8 @@ type supervisor struct {
 	begun []Action
 	// terminating has the IDs of the instances that this process is terminating. Others that the journal names may have kept running.
 	terminating []string
+	// nodeGates is nil if the operator has none, and in a cleanup.
+	nodeGates *NodeGates
 	// checked is true once the common gates have passed.
 	checked bool
 	// cleanup is nil until the nodes were returned to service.
@@ -71,8 +73,8 @@ type supervisor struct {
 }
 
 // newRoller creates the rolling update for an action, resumed from the journal, and the supervisor that journals it.
-func (d *driver) newRoller(s plan.Planned, a Action, output *outputLog) (Roller, *supervisor) {
-	sup := &supervisor{d: d, step: s, output: output, action: runstate.RollID, replacements: map[string]Action{}}
+func (d *driver) newRoller(s plan.Planned, a Action, output *outputLog, nodeGates *NodeGates) (Roller, *supervisor) {
+	sup := &supervisor{d: d, step: s, output: output, action: runstate.RollID, replacements: map[string]Action{}, nodeGates: nodeGates}
 	for _, replacement := range slices.Concat(a.Roll.Expected, d.openReplacements()) {
 		sup.replacements[replacement.Node] = replacement
 	}
@@ -99,11 +101,14 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 	}
 
 	output := &outputLog{progress: d.Progress}
-	roller, sup := d.newRoller(s, a, output)
+	roller, sup := d.newRoller(s, a, output, d.newNodeGates(ctx, s))
 
 	err := roller.Run(ctx)
+	if unrecorded := sup.nodeGates.end(); err == nil {
+		err = unrecorded
+	}
 	if err == nil && !sup.checked {
-		err = sup.checkGates(ctx, a)
+		err = sup.checkGates(ctx, a, momentAfter(s))
 	}
 
 	if cause := context.Cause(d.alive); cause != nil {
@@ -196,6 +201,9 @@ func (s *supervisor) Controls(ctx context.Context) (roll.Controls, error) {
 	if err == nil {
 		err = s.noteSoak()
 	}
+	if err == nil {
+		err = s.nodeGates.record()
+	}
 
 	p := d.Plan.Problem
 
@@ -207,6 +215,8 @@ func (s *supervisor) CheckLock(ctx context.Context) error { return s.d.checkLock
 func (s *supervisor) Recording(ctx context.Context) context.Context {
 	return s.d.recorder(s.step, s.action).attach(ctx)
 }
+
+func (s *supervisor) NodeGates() *NodeGates { return s.nodeGates }
 
 func (s *supervisor) Log(line string) { s.output.log(line) }
 
@@ -254,7 +264,7 @@ func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll
 		first.Gates = []Gate{{Name: runstate.ValidationGate, Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, p.String() }}}
 	}
 
-	if err := s.checkGates(ctx, first); err != nil {
+	if err := s.checkGates(ctx, first, momentAfter(s.step, lists.Map(done, s.replacementActionFor)...)); err != nil {
 		return err
 	}
 
@@ -281,8 +291,8 @@ func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll
 }
 
 // checkGates returns a [stop] if one of an action's gates does not pass.
-func (s *supervisor) checkGates(ctx context.Context, a Action) error {
-	failed, err := s.d.checkAction(ctx, s.step, a)
+func (s *supervisor) checkGates(ctx context.Context, a Action, m Moment) error {
+	failed, err := s.d.checkAction(ctx, s.step, a, m)
 	switch {
 	case err != nil:
 		return err

@@ -218,7 +218,7 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	}
 
 	if !d.isWithoutAPI() {
-		gates = slices.Concat(gates, d.stepGates(s), d.Gates)
+		gates = slices.Concat(gates, d.stepGates(s), d.operatorGates(Moment{When: BeforeStep, Step: s.ID}))
 	}
 
 	failed, err := d.checkGates(ctx, s, Action{}, gates)

@@ -19,6 +19,9 @@ type Config struct {
 	Handover Handover
 	// EarlyHandover may be set to replace several, each of which has a group of its own.
 	EarlyHandover EarlyHandover
+	// BeforeDrain returns when the pods of a node may move, and its error stops the roll. It is called for several nodes at once, and may be
+	// called again for the same node. It may be nil.
+	BeforeDrain func(ctx context.Context, node string) error
 	// BeforeTermination is called right before an instance is terminated, which its error prevents. It may be nil.
 	BeforeTermination func(context.Context) error
 	// RecordJoining is told whether new workers become working nodes, at each observation that shows it. Its error stops the roll. It may

@@ -2,7 +2,9 @@ package roll
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/muster-dev/muster/internal/timing"
 )
@@ -25,6 +27,9 @@ func (r *Roll) performAction(ctx context.Context, a action) error {
 	case evictAddons:
 		return r.drain(ctx, i)
 	case drain:
+		if err := r.prepareDrain(ctx, i); err != nil {
+			return err
+		}
 		if a.handsOver {
 			return r.Cluster.DrainExceptAddons(ctx, i.Node.Name, log)
 		}
@@ -74,6 +79,26 @@ func (r *Roll) swap(ctx context.Context, a action) error {
 		return err
 	}
 	return r.Cloud.Terminate(ctx, a.instance, r.Supervisor.Log)
+}
+
+// errOutdatedDecision is the result of a drain that has not begun, because the cluster may have changed since the roll chose it.
+var errOutdatedDecision = errors.New("the drain has to be decided again")
+
+// prepareDrain calls [Config.BeforeDrain].
+func (r *Roll) prepareDrain(ctx context.Context, i Instance) error {
+	if r.BeforeDrain == nil {
+		return nil
+	}
+
+	began := time.Now()
+	if err := r.BeforeDrain(ctx, i.Node.Name); err != nil {
+		return err
+	}
+	if time.Since(began) > max(r.Interval, time.Second) {
+		return errOutdatedDecision
+	}
+
+	return nil
 }
 
 func (r *Roll) drain(ctx context.Context, i Instance) error {

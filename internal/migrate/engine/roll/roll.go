@@ -293,6 +293,9 @@ func (r *Roll) recordResult(res result) error {
 		r.history.giveUpEarlyHandovers()
 		return nil
 	}
+	if errors.Is(res.err, errOutdatedDecision) {
+		return nil
+	}
 	return res.err
 }
 

@@ -100,6 +100,7 @@ func (unsupervised) GiveUp(string, string) error                                
 func (unsupervised) IsTerminating(string) bool                                       { return false }
 func (unsupervised) Awaiting(roll.Wait)                                              {}
 func (unsupervised) ReturnedToService([]string)                                      {}
+func (unsupervised) NodeGates() *reconcile.NodeGates                                 { return nil }
 func (unsupervised) Note(string)                                                     {}
 func (unsupervised) Log(string)                                                      {}
 

@@ -67,6 +67,9 @@ func (r *Replacer) newRoller(s plan.Planned, sup reconcile.Supervisor, j roll.Jo
 	rolling := roll.New(c)
 	observer.controls = func() roll.Controls { return rolling.Controls }
 	observer.watch = observer.newWatch(c.Options)
+	if gates := sup.NodeGates(); gates != nil {
+		rolling.BeforeDrain, observer.watch.Checks = gates.Await, gates
+	}
 
 	return &roller{Roll: rolling, replacer: r, env: r.env, sup: sup, run: run, cluster: observer}
 }

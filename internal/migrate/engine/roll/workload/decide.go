@@ -43,6 +43,8 @@ type decision struct {
 	// heldUp has the nodes whose drain waits for something that has a deadline of its own.
 	heldUp   map[string]bool
 	absences []roll.Absence
+	// unchecked has the nodes whose pods wait for a verdict of the [NodeChecks].
+	unchecked map[string]bool
 	// soak is what the roll is told of it, and resting has the nodes whose drain waits for nothing else.
 	soak    roll.Soak
 	resting map[string]bool
@@ -163,7 +165,7 @@ func newDecider(rules Rules, l *ledger, o *observation) *decider {
 	next := l.clone()
 	d := &decider{
 		rules: rules, seen: o, now: o.now, ledger: next,
-		out:     decision{ledger: next, reads: map[read]bool{}, evictable: map[podID]Reason{}, heldUp: map[string]bool{}},
+		out:     decision{ledger: next, reads: map[read]bool{}, evictable: map[podID]Reason{}, heldUp: map[string]bool{}, unchecked: map[string]bool{}},
 		entries: map[health.Ref]*entry{}, asked: map[podID]bool{}, draining: map[string]bool{}, waitsAsAWhole: map[string]bool{},
 		hasNoOtherNode: map[podID]bool{}, unaskedLoss: map[string]bool{}, namespaces: map[string]*namespaceTurn{},
 		returning: map[health.Ref]bool{}, down: map[health.Ref]bool{}, waits: map[health.Ref][]judgedWait{}, counts: map[*entry]*podCount{},
@@ -294,6 +296,10 @@ func (d *decider) letGo(id podID, c Case) (Reason, bool) {
 
 // evictWithoutDrain is [decider.letGo] for a pod whose node is not being drained.
 func (d *decider) evictWithoutDrain(p *observedPod, c Case) {
+	if !d.mayLeave(p.node) {
+		return
+	}
+
 	d.asked[p.podID] = true
 	if _, mayStop := d.letGo(p.podID, c); mayStop {
 		d.out.evictions = append(d.out.evictions, p.podID)

@@ -49,6 +49,8 @@ type observation struct {
 	// drains are in the order in which they began. next has the nodes whose replacement works, and whose drain is about to begin.
 	drains []drainRequest
 	next   []string
+	// verdicts are those of [NodeChecks]; nil if there are no checks.
+	verdicts map[string]bool
 	// soak is how long workloads soak; 0 if they do not. mayPilot is true while pods may move before their drains.
 	soak     time.Duration
 	mayPilot bool

@@ -45,7 +45,7 @@ func (d *decider) choosePilots() {
 	for _, e := range waiting {
 		for _, p := range d.candidatesForPilot(e) {
 			hasLocalVolume := slices.ContainsFunc(volumes.volumes.On(p.node, []podmove.Pod{p.described}), p.described.Mounts)
-			if !hasLocalVolume && free.take(p) {
+			if !hasLocalVolume && !d.seen.hasFailedChecks(p.node) && free.take(p) {
 				d.openPilot(p)
 				break
 			}
@@ -103,7 +103,7 @@ func (d *decider) followPilot(e *entry, m *move) bool {
 	isRefused := !m.RefusedAt.IsZero()
 
 	e.NoPilot = e.NoPilot || staysOnOldNodes || isKeptWaiting || isRefused || m.AfterCordon
-	if e.NoPilot || !d.seen.nodes[m.Node].old || d.seen.stopping {
+	if e.NoPilot || !d.seen.nodes[m.Node].old || d.seen.stopping || d.seen.hasFailedChecks(m.Node) {
 		return false
 	}
 
@@ -116,7 +116,7 @@ func (d *decider) evictPilots() {
 	for _, e := range d.ledger.Entries {
 		for _, m := range e.Moves {
 			e.NoPilot = e.NoPilot || m.IsPilot && m.State.isMissing()
-			if m.IsPilot && d.out.evictable[m.Pod] != "" {
+			if m.IsPilot && d.out.evictable[m.Pod] != "" && d.mayLeave(m.Node) {
 				d.out.evictions = append(d.out.evictions, m.Pod)
 			}
 		}

@@ -105,6 +105,9 @@ func (d *decider) openMove(p *observedPod) *move {
 	if ends, known := d.endsWithNode(p); ends || !known {
 		return nil
 	}
+	if !d.mayLeave(p.node) {
+		return nil
+	}
 
 	m := &move{Pod: p.podID, Owner: p.owner, Node: p.node, State: waiting, Entered: d.now, RunsOnce: p.runsOnce}
 	m.Standby = !p.ready && !p.runsOnce && !d.hasLostReadiness(p)

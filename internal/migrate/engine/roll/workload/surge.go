@@ -54,6 +54,9 @@ func (d *decider) judgeSurge(e *entry, m *move) {
 	case !known:
 		d.hold(e, m, unanswered(deployment))
 
+	case !p.isReleased() && !d.mayLeave(m.Node):
+		d.pause(e, m, "pod "+p.Name+" waits for your checks of node "+m.Node)
+
 	case !p.isReleased():
 		d.release(e, m, p, deployment.owner)
 

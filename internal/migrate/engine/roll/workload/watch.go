@@ -16,13 +16,15 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
 )
 
-// Config configures a [Watch]. All fields but Began, Controls, AllowsEviction and RecordStops are required.
+// Config configures a [Watch]. All fields but Began, Controls, Checks, AllowsEviction and RecordStops are required.
 type Config struct {
 	Rules
 	// Client calls the cluster's API.
 	Client typed.Client
 	// Controls returns the operator's current settings. Default: no workload soaks.
 	Controls func() roll.Controls
+	// Checks have to pass before a pod leaves an old node that is not being drained. Default: there are none.
+	Checks NodeChecks
 	// AllowsEviction reports whether the load balancers can do without a pod that no drain evicts. Default: they can.
 	AllowsEviction func(ctx context.Context, pod types.UID) bool
 	// Began is when the run was first started. Default: now.
@@ -94,6 +96,7 @@ func (w *Watch) Observe(ctx context.Context, s roll.Snapshot, pods []Pod) ([]rol
 	if w.Controls != nil {
 		o.applyControls(w.Rules, w.Controls(), s)
 	}
+	w.applyVerdicts(o, s)
 
 	d := w.decide(ctx, o)
 	if d.err != nil {
@@ -103,6 +106,7 @@ func (w *Watch) Observe(ctx context.Context, s roll.Snapshot, pods []Pod) ([]rol
 		return nil, err
 	}
 
+	w.informChecks(d)
 	w.signal(d)
 	w.failures = w.change(ctx, d)
 
