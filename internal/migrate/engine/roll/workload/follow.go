@@ -237,20 +237,24 @@ func (d *decider) isStillWanted(f *follower, m *move, expected map[health.Ref]in
 		return true
 	}
 
+	// A rollout scales the old owner down first where pods are not ready, and so takes a successor away before the workload has another.
+	// It may fail by itself, and never stops a run. So the wait for one ends well before the deadline.
+	t := d.count(f.entry)
+	awaitsRollout := t.starting > 0 && t.up < f.entry.UpWithoutMoves && d.now.Sub(m.Entered) < d.rules.Timeout/2
+
 	if !owner.HasReplicas {
 		// A custom resource has been scaled down, as far as anyone can tell, if its spec has changed.
 		hasChanged := m.Generation != 0 && owner.Generation != m.Generation
 		isInDoubt := answer.isDenied() || hasChanged || m.RunsOnce
 		hasWaited := m.State == uncreated && !m.Since.IsZero() && min(d.now.Sub(m.Since), d.now.Sub(m.Entered)) >= creationGrace
 
-		return !isInDoubt || !hasWaited
+		return !isInDoubt || !hasWaited || awaitsRollout && !m.RunsOnce
 	}
 
 	if owner.Job.Failure != "" {
 		d.giveUp(f.entry.Workload, "Muster has evicted its pod, and "+quote("", owner.Job.Failure))
 	}
 
-	t := d.count(f.entry)
 	expected[m.Owner]++
 	isBelowReplicas := m.Owner.Is("StatefulSet") && nextpod.Ordinal(m.Pod.Name) < owner.Wanted
 	if isBelowReplicas || t.live[m.Owner]+expected[m.Owner] <= owner.Wanted {
@@ -262,9 +266,7 @@ func (d *decider) isStillWanted(f *follower, m *move, expected map[health.Ref]in
 		return false
 	}
 
-	// A rollout scales the old owner down first where pods are not ready, and so takes a successor away before the workload has another.
-	// It may fail by itself, and never stops a run. So the wait for one ends well before the deadline.
-	return t.starting > 0 && t.up < f.entry.UpWithoutMoves && d.now.Sub(m.Entered) < d.rules.Timeout/2
+	return awaitsRollout
 }
 
 // writeOff marks the moves as done whose successor is not up, but is not needed either, since another pod does its work. That is so for a
