@@ -21,6 +21,7 @@ type RunInspection struct {
 	NodeVolumes []NodeVolume
 	Webhooks    []Webhook
 	Workloads   []WorkloadProblem
+	Impact      *Impact
 	// ControlPlaneAddons names the workloads that no worker can run, if the control plane has one node.
 	ControlPlaneAddons []string
 	// PodRanges has spec.podCIDR of the Nodes.

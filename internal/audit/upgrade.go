@@ -78,6 +78,8 @@ type Upgrade struct {
 	Blockers   []Finding     `json:"blockers,omitempty"`
 	Expect     []Expectation `json:"expect,omitempty"`
 	NotChecked []string      `json:"notChecked,omitempty"`
+	// Impact is nil if no node is replaced, and for a manifest.
+	Impact *Impact `json:"impact,omitempty"`
 	// Denied is [Report.Denied].
 	Denied []string `json:"-"`
 }
@@ -87,7 +89,7 @@ func CheckUpgrade(in Input, to cluster.DNSMode, accepted ...Acceptance) Upgrade 
 	r := in.newReport()
 	r.runChecks(in, accepted, upgradeChecks)
 	blockers := slices.DeleteFunc(r.Findings, func(f Finding) bool { return !f.BlocksMigrationTo(to) || f.Accepted != nil && f.CanBeAccepted() })
-	return Upgrade{Blockers: blockers, Expect: r.Expect, NotChecked: r.NotChecked, Denied: r.Denied}
+	return Upgrade{Blockers: blockers, Expect: r.Expect, NotChecked: r.NotChecked, Impact: in.impact(to), Denied: r.Denied}
 }
 
 // BlocksMigrationTo reports whether the finding has to be fixed before a migration to a DNS mode.

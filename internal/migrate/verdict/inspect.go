@@ -49,6 +49,7 @@ func inspect(ctx context.Context, seen *observe.Cluster, o Options) (in audit.In
 	var found *audit.Workloads
 	if api.Verified && api.Err == nil {
 		o.Reader.Kubeconfig, o.Reader.Context = api.Config.Kubeconfig, api.Config.Context
+		o.Workloads.MaxAway = o.Ask.MaxAway
 		found, err = inspectWithAPI(ctx, seen, api.Config, o.Workloads)
 	} else {
 		err = seen.Inspect(ctx, nil)

@@ -32,6 +32,8 @@ type Move struct {
 	// Why is a clause that gives the reason for the way. It is empty for [Stays], for [Surges], and for a pod that [IsEvicted] and whose
 	// kind of workload never surges.
 	Why string
+	// Obstacle is the kind of that reason for a pod whose kind of workload could surge.
+	Obstacle Obstacle
 	// Answer is the value of --ignore-pod that matches the pod, and all others of its kind and parent.
 	Answer string
 }
@@ -68,7 +70,7 @@ func Judge(p Pod, c Context) Move {
 	case p.IsLost():
 		m.Way, m.Why = IsLost, "it has no controller, so nothing creates it again"
 	default:
-		m.Way, m.Why = judgeService(p, c)
+		m.Way, m.Obstacle, m.Why = judgeService(p, c)
 	}
 
 	if m.Way == IsAwaited {
@@ -141,15 +143,15 @@ func keepsReplicas(p Pod, c Context) bool {
 }
 
 // judgeService judges a pod that its controller keeps running.
-func judgeService(p Pod, c Context) (Way, string) {
+func judgeService(p Pod, c Context) (_ Way, _ Obstacle, why string) {
 	if health.HashLabel(p.Workload) == "" {
-		return IsEvicted, ""
+		return IsEvicted, NoObstacle, ""
 	}
 
-	why := whyNoSurge(p, c)
-	if why != "" {
-		return IsEvicted, why
+	obstacle, why := whyNoSurge(p, c)
+	if obstacle != NoObstacle {
+		return IsEvicted, obstacle, why
 	}
 
-	return Surges, ""
+	return Surges, NoObstacle, ""
 }

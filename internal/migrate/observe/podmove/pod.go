@@ -20,6 +20,8 @@ type Pod struct {
 	Created         time.Time
 	// DataPaths are the directories of its node in which it may keep data. They are destroyed with the node.
 	DataPaths []string
+	// HasOnlyEmptyDir is true if it seems to keep data in an emptyDir volume, and has no other storage. That data ends with the pod.
+	HasOnlyEmptyDir bool
 	// RunsOnce is true if the kubelet does not start it again after it has succeeded. That does not show that it will ever end.
 	RunsOnce bool
 
@@ -48,6 +50,7 @@ func Describe(p *corev1.Pod) Pod {
 	isOfKops := p.Labels["kops.k8s.io/managed-by"] == "kops"
 	if !d.staysOnNode && !isOfKops && !health.IsMusters(p) {
 		d.DataPaths = dataPaths(p)
+		d.HasOnlyEmptyDir = len(d.claims)+len(d.DataPaths) == 0 && keepsDataInEmptyDir(p, d.Workload)
 	}
 
 	return d

@@ -13,21 +13,34 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
 
+// An Obstacle is a kind of reason why the pod of a Deployment or a Rollout cannot surge.
+type Obstacle int
+
+// The obstacles.
+const (
+	NoObstacle Obstacle = iota
+	StrategyHasNoSurge
+	NamespaceIsUnread
+	ClaimIsExclusive
+	HashIsSelected
+	BudgetForbids
+)
+
 // whyNoSurge says why the successor of a pod cannot start before that pod stops; empty if it can. Whether a node and the quota have room
 // shows only when it is tried.
-func whyNoSurge(p Pod, c Context) string {
+func whyNoSurge(p Pod, c Context) (Obstacle, string) {
 	if c.Owner(p.Workload).Strategy.MaxSurge == 0 {
-		return "its strategy allows no surge"
+		return StrategyHasNoSurge, "its strategy allows no surge"
 	}
 
 	n, err := c.Namespace()
 	if err != nil {
-		return humanize.Line(err.Error())
+		return NamespaceIsUnread, humanize.Line(err.Error())
 	}
 
 	for _, claim := range p.claims {
 		if !n.SharedClaims[claim] {
-			return "only one node can mount the claim " + claim
+			return ClaimIsExclusive, "only one node can mount the claim " + claim
 		}
 	}
 
@@ -39,7 +52,7 @@ func whyNoSurge(p Pod, c Context) string {
 	for _, service := range n.Services {
 		_, selectsHash := service.Spec.Selector[hash]
 		if selectsHash && labels.SelectorFromValidatedSet(service.Spec.Selector).Matches(now) {
-			return fmt.Sprintf("Service %s selects it by the label %s", service.Name, hash)
+			return HashIsSelected, fmt.Sprintf("Service %s selects it by the label %s", service.Name, hash)
 		}
 	}
 
@@ -53,13 +66,13 @@ func whyNoSurge(p Pod, c Context) string {
 		case err != nil || !selector.Matches(now):
 			continue
 		case forbidsEvictions(budget.Spec):
-			return "PodDisruptionBudget " + budget.Name + " forbids all evictions"
+			return BudgetForbids, "PodDisruptionBudget " + budget.Name + " forbids all evictions"
 		case !selector.Matches(whenReleased):
-			return fmt.Sprintf("PodDisruptionBudget %s selects it by the label %s", budget.Name, hash)
+			return HashIsSelected, fmt.Sprintf("PodDisruptionBudget %s selects it by the label %s", budget.Name, hash)
 		}
 	}
 
-	return ""
+	return NoObstacle, ""
 }
 
 // mentions spares the parsing of most selectors, which a namespace may have as many of as it has workloads.

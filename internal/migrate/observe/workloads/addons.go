@@ -1,7 +1,6 @@
 package workloads
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -44,11 +43,12 @@ type addonIndex struct {
 	// node is empty unless the control plane has one node.
 	node  string
 	nodes []*corev1.Node
-	found map[string]bool
+	// confined has the workloads with a pod that no other node can run.
+	confined map[health.Ref]bool
 }
 
 func newAddonIndex(nodes nodesByInstance, groups map[string]cluster.Group) *addonIndex {
-	x := &addonIndex{found: map[string]bool{}}
+	x := &addonIndex{confined: map[health.Ref]bool{}}
 
 	var controlPlane []string
 	for name, g := range groups {
@@ -76,11 +76,19 @@ func (x *addonIndex) recordPod(p *corev1.Pod) {
 		return
 	}
 
-	name := workload.Name
-	if workload.Namespace != metav1.NamespaceSystem {
-		name = workload.Namespace + "/" + name
-	}
-	x.found[humanize.Line(name)] = true
+	x.confined[workload] = true
 }
 
-func (x *addonIndex) names() []string { return slices.Sorted(maps.Keys(x.found)) }
+// names returns the confined workloads, sorted. Those outside kube-system have their namespace.
+func (x *addonIndex) names() (all []string) {
+	for workload := range x.confined {
+		name := workload.Name
+		if workload.Namespace != metav1.NamespaceSystem {
+			name = workload.Namespace + "/" + name
+		}
+		all = append(all, humanize.Line(name))
+	}
+	slices.Sort(all)
+
+	return slices.Compact(all)
+}

@@ -13,17 +13,20 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
+	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 )
 
 // DefaultDrainTimeout is the default of --drain-timeout.
 const DefaultDrainTimeout = 15 * time.Minute
 
-// Options are the flags of a run that decide whether a workload stops it.
+// Options are the flags of a run that decide whether a workload stops it, or is down.
 type Options struct {
 	// DrainTimeout is --drain-timeout. Default: [DefaultDrainTimeout].
 	DrainTimeout time.Duration
 	// Ignores reports whether --ignore-pod matches a pod, which then need not come back. Default: it matches none.
 	Ignores func(*corev1.Pod) bool
+	// MaxAway is --max-away. Default: the spec's rollingUpdate.
+	MaxAway limit.Amount
 }
 
 // A Getter reads from a cluster's API server.

@@ -24,6 +24,8 @@ type applicationIndex struct {
 	problems map[problemKey]audit.WorkloadProblem
 	// awaited counts the pods in each problem of the kind [audit.PodIsAwaited].
 	awaited map[problemKey]int
+	// kindServesNodes has [podmove.Context.KindServesNodes] for each [podmove.Pod.Kind]. judgeMoves sets it.
+	kindServesNodes map[string]bool
 }
 
 // A workload has at most one problem of each kind.

@@ -57,10 +57,10 @@ func (x *applicationIndex) judgeMoves(ctx context.Context, s *surroundings, coun
 	ctx, cancel := context.WithTimeout(ctx, nextPodsTimeout)
 	defer cancel()
 
-	kindServesNodes := map[string]bool{}
+	x.kindServesNodes = map[string]bool{}
 	for _, p := range x.moving {
 		if p.MayEndWithNode() && podmove.Judge(p.Pod, s.of(ctx, p.Pod)).Way == podmove.EndsWithNode {
-			kindServesNodes[p.Kind()] = true
+			x.kindServesNodes[p.Kind()] = true
 		}
 	}
 
@@ -76,7 +76,7 @@ func (x *applicationIndex) judgeMoves(ctx context.Context, s *surroundings, coun
 
 		g.Go(func() error {
 			around := s.of(ctx, p.Pod)
-			around.KindServesNodes = kindServesNodes[p.Kind()]
+			around.KindServesNodes = x.kindServesNodes[p.Kind()]
 			p.move = podmove.Judge(p.Pod, around)
 			return nil
 		})

@@ -23,7 +23,8 @@ type roomIndex struct {
 
 type nodeRoom struct {
 	*corev1.Node
-	free corev1.ResourceList
+	// leaving is what the pods that a drain evicts request.
+	free, leaving corev1.ResourceList
 	// isSurged is true if the node's replacement joins before the node is drained.
 	isSurged bool
 }
@@ -32,7 +33,8 @@ type nodeRoom struct {
 func newRoomIndex(nodes nodesByInstance, groups map[string]cluster.Group, capacity *audit.Capacity) *roomIndex {
 	x := &roomIndex{nodes: map[string]*nodeRoom{}, nodesOf: map[health.Ref][]*nodeRoom{}}
 	for name, g := range groups {
-		n := &nodeRoom{Node: nodes[name][0], free: corev1.ResourceList{}, isSurged: g.Karpenter || capacity != nil && capacity.Surge[g.Name] > 0}
+		n := &nodeRoom{Node: nodes[name][0], free: corev1.ResourceList{}, leaving: corev1.ResourceList{}}
+		n.isSurged = g.Karpenter || capacity != nil && capacity.Surge[g.Name] > 0
 		addResources(n.free, n.Status.Allocatable)
 		x.nodes[name] = n
 	}
@@ -46,7 +48,11 @@ func (x *roomIndex) recordPod(p *corev1.Pod) {
 		return
 	}
 
-	for name, amount := range requestsOf(p) {
+	requests := requestsOf(p)
+	if health.IsEvictable(p) {
+		addResources(n.leaving, requests)
+	}
+	for name, amount := range requests {
 		free := n.free[name]
 		free.Sub(amount)
 		n.free[name] = free
@@ -57,8 +63,11 @@ func (x *roomIndex) recordPod(p *corev1.Pod) {
 }
 
 // fitsSuccessorOf is called after all pods are recorded.
-func (x *roomIndex) fitsSuccessorOf(p *corev1.Pod) bool {
-	own, keys := x.nodes[p.Spec.NodeName], exclusiveKeys(p)
+func (x *roomIndex) fitsSuccessorOf(p *corev1.Pod) bool { return x.fitsApart(p, exclusiveKeys(p)) }
+
+// fitsApart reports whether a successor gets a node that shares no value of some topology keys with the workload's pods.
+func (x *roomIndex) fitsApart(p *corev1.Pod, keys []string) bool {
+	own := x.nodes[p.Spec.NodeName]
 
 	// The replacement is as large as the node, and differs from it only in its name.
 	isExclusiveBeyondNode := slices.ContainsFunc(keys, func(key string) bool { return key != corev1.LabelHostname && own.Labels[key] != "" })

@@ -1,18 +1,21 @@
 package workloads
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
+	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
 	"github.com/muster-dev/muster/internal/migrate/observe/podmove"
 )
 
-// A surgeJudge finds the budgets that allow an eviction once a workload's next pod is ready beside the present one.
+// A surgeJudge says whether a workload's next pod can start beside the present one.
 type surgeJudge struct {
 	around    *surroundings
 	room      *roomIndex
@@ -21,13 +24,21 @@ type surgeJudge struct {
 	mayRelease func() bool
 }
 
+func newSurgeJudge(ctx context.Context, around *surroundings, room *roomIndex, fullQuota map[health.Ref]bool) surgeJudge {
+	ask := func() bool {
+		ctx, cancel := context.WithTimeout(ctx, nextPodsTimeout)
+		defer cancel()
+
+		return mayRelease(ctx, around.api)
+	}
+
+	return surgeJudge{around: around, room: room, fullQuota: fullQuota, mayRelease: sync.OnceValue(ask)}
+}
+
 // judgeSurges sets Surges or WhyNoSurge of each budget that requires exactly the pods that it has.
-func (x budgetIndex) judgeSurges(ctx context.Context, around *surroundings, room *roomIndex, fullQuota map[health.Ref]bool) {
+func (x budgetIndex) judgeSurges(ctx context.Context, j surgeJudge) {
 	ctx, cancel := context.WithTimeout(ctx, nextPodsTimeout)
 	defer cancel()
-
-	j := surgeJudge{around: around, room: room, fullQuota: fullQuota}
-	j.mayRelease = sync.OnceValue(func() bool { return mayRelease(ctx, around.api) })
 
 	var g errgroup.Group
 	g.SetLimit(concurrentWorkloads)
@@ -35,7 +46,7 @@ func (x budgetIndex) judgeSurges(ctx context.Context, around *surroundings, room
 		for _, b := range budgets {
 			if s := b.summary; len(b.held) > 0 && s.Current && s.Expected > 0 && s.Desired == s.Expected {
 				g.Go(func() error {
-					j.judge(ctx, b)
+					j.judgeBudget(ctx, b)
 					return nil
 				})
 			}
@@ -56,11 +67,11 @@ func mayRelease(ctx context.Context, api API) bool {
 	return err == nil && !mayEvict
 }
 
-func (j surgeJudge) judge(ctx context.Context, b *indexedBudget) {
+func (j surgeJudge) judgeBudget(ctx context.Context, b *indexedBudget) {
 	for _, p := range b.held {
-		surges, whyNot := j.canSurge(ctx, p)
-		if !surges {
-			b.summary.WhyNoSurge = whyNot
+		found := j.findObstacle(ctx, p)
+		if found != (surgeObstacle{}) {
+			b.summary.WhyNoSurge = found.why
 			return
 		}
 	}
@@ -68,26 +79,47 @@ func (j surgeJudge) judge(ctx context.Context, b *indexedBudget) {
 	b.summary.Surges = true
 }
 
-// canSurge gives no reason for a pod whose kind of workload never surges.
-func (j surgeJudge) canSurge(ctx context.Context, p heldPod) (_ bool, whyNot string) {
+// A surgeObstacle keeps a pod from surging. It is zero if nothing does.
+type surgeObstacle struct {
+	// why is a clause. It is empty for a pod whose kind of workload never surges.
+	why string
+	// cause is why a workload with only this pod is down. If a read has failed, unknown is set instead.
+	cause   audit.Cause
+	unknown error
+}
+
+func (j surgeJudge) findObstacle(ctx context.Context, p heldPod) surgeObstacle {
 	workload := p.described.Workload
 	if health.HashLabel(workload) == "" {
-		return false, ""
+		return surgeObstacle{cause: cannotRunTwice}
 	}
 	if _, err := j.around.readOwner(ctx, workload); err != nil {
-		return false, humanize.Line(err.Error())
+		return obstacleOfRead(err)
 	}
 
-	switch move := podmove.Judge(p.described, j.around.of(ctx, p.described)); {
+	around := j.around.of(ctx, p.described)
+	switch move := podmove.Judge(p.described, around); {
+	case move.Obstacle == podmove.NamespaceIsUnread:
+		_, err := around.Namespace()
+		return obstacleOfRead(err)
 	case move.Way != podmove.Surges:
-		return false, move.Why
+		return surgeObstacle{why: move.Why, cause: cmp.Or(causeOfObstacle[move.Obstacle], cannotRunTwice)}
 	case j.fullQuota[workload]:
-		return false, "its ResourceQuota is full"
+		return surgeObstacle{why: "its ResourceQuota is full", cause: hasFullQuota}
 	case !j.room.fitsSuccessorOf(p.Pod):
-		return false, "no other node would have room for it"
+		return surgeObstacle{why: "no other node would have room for it", cause: fitsNowhereElse}
 	case !j.mayRelease():
-		return false, "the kubeconfig's user may not patch pods"
+		return surgeObstacle{why: "the kubeconfig's user may not patch pods", cause: lacksPermissions}
 	}
 
-	return true, ""
+	return surgeObstacle{}
+}
+
+// obstacleOfRead returns the obstacle of a read that has failed. A run that is denied that read evicts the pod.
+func obstacleOfRead(err error) surgeObstacle {
+	if nextpod.IsDenied(err) {
+		return surgeObstacle{why: humanize.Line(err.Error()), cause: lacksPermissions}
+	}
+
+	return surgeObstacle{why: humanize.Line(err.Error()), unknown: err}
 }

@@ -54,13 +54,15 @@ func Inspect(ctx context.Context, c *observe.Cluster, api API, o Options) error 
 	if skipped != "" {
 		c.AddSkippedCheck(audit.GapNextPods, skipped)
 	}
-	x.budgets.judgeSurges(ctx, around, x.room, fullQuota)
+
+	surges := newSurgeJudge(ctx, around, x.room, fullQuota)
+	x.budgets.judgeSurges(ctx, surges)
 	x.recordDowntimes(ctx, c, around)
 
 	run := &c.Inspection.Run
 	run.Health, run.PodRanges, run.Budgets, run.Workloads = &x.status, x.nodes.podRanges(), x.budgets.blockingBudgets(x.counts), x.applications.found()
 	run.NodeSettings, run.NodeVolumes, run.ZonalVolumes = x.settings.settings(), x.volumes.found, x.volumes.zonal
-	run.ControlPlaneAddons = x.addons.names()
+	run.ControlPlaneAddons, run.Impact = x.addons.names(), x.judgeImpact(ctx, c, surges, skipped == "")
 	run.Workloads = append(run.Workloads, balancersWithOneNode(c)...)
 
 	dropManagedSettings(ctx, c, api)
@@ -81,6 +83,7 @@ type indexes struct {
 	budgets      budgetIndex
 	hooks        *webhookIndex
 	room         *roomIndex
+	serving      servingIndex
 	settings     *settingIndex
 	volumes      *volumeIndex
 }
@@ -90,7 +93,7 @@ func readIndexes(ctx context.Context, c *observe.Cluster, api API, o Options) (x
 	ctx, cancel := context.WithTimeout(ctx, observe.InspectTimeout)
 	defer cancel()
 
-	x = &indexes{nodes: nodesByInstance{}, counts: podCounts{}, budgets: budgetIndex{}, applications: newApplicationIndex(o)}
+	x = &indexes{nodes: nodesByInstance{}, counts: podCounts{}, budgets: budgetIndex{}, serving: servingIndex{}, applications: newApplicationIndex(o)}
 	if err := eachObject(ctx, api, "/api/v1/nodes", x.nodes.add); err != nil {
 		return nil, err
 	}
@@ -141,6 +144,7 @@ func (x *indexes) recordPod(p *corev1.Pod) {
 	x.applications.recordPod(p, described, g)
 	x.hooks.recordPod(p, g.Role, x.budgets)
 	x.room.recordPod(p)
+	x.serving.recordPod(p, described, g)
 	x.settings.recordPod(p)
 	x.volumes.recordPod(p)
 
