@@ -12,7 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/show/explain"
 	"github.com/muster-dev/muster/internal/migrate/show/tested"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
@@ -69,6 +68,21 @@ func cautionAboutTests(pl plan.Plan, operatorApplies bool) caution {
 	return c
 }
 
+// cautionAboutImpact counts the workloads of the table above the plan, which may have scrolled away.
+func cautionAboutImpact(impact *audit.Impact, operatorApplies bool) caution {
+	c := caution{severity: audit.Medium, text: findings.SummarizeImpact(impact), staysOnScreen: true}
+
+	mayDoHarm := impact.Count(audit.GoesDown)+impact.Count(audit.LosesData) > 0 || impact.Unknown != ""
+	if mayDoHarm {
+		c.severity, c.text = audit.High, c.text+" (see above)"
+	}
+	if !operatorApplies {
+		c.text += ". Muster creates trial pods"
+	}
+
+	return c
+}
+
 // cautionsOf returns the cautions of an audit and its plan. Of those with the same severity, the later ones matter more. nodes is what
 // the nodes' logs have shown, by instance group.
 func (m *migration) cautionsOf(v verdict.Verdict, file plan.File, nodes map[string]cloudinit.Evidence) []caution {
@@ -103,10 +117,6 @@ func (m *migration) cautionsOf(v verdict.Verdict, file plan.File, nodes map[stri
 
 	for _, d := range file.Headline().Downtime {
 		all = append(all, caution{severity: audit.High, text: "API downtime: " + d.Description})
-	}
-
-	if !m.flags.OperatorApplies(p.Via) {
-		all = append(all, caution{severity: audit.Medium, text: explain.ExtraPods, staysOnScreen: true})
 	}
 
 	return append(all, caution{severity: audit.High, text: "Every pod restarts. Do not run kops update or your pipelines until the end"})

@@ -27,6 +27,7 @@ func proposalWithWarnings() proposal {
 	p.verdict.Problem, p.verdict.Report.Cluster = file.Problem, file.Problem.Cluster
 	file.Certificate = new(plan.Certificate)
 	p.verdict.Input.Inspection.Previews.LostActions = map[string][]string{"nodes.atlas.k8s.local": {"ec2:DescribeInstances", "kms:GenerateRandom"}}
+	p.preview.Upgrade.Impact = audit.NewImpact([]audit.AffectedWorkload{{Workload: "shop/statefulset/db", Cause: audit.DrainedByOperator}}, "")
 	p.addWarning("MU712", "atlas.k8s.local", "etcd cluster main has no backup in s3://kops-state/atlas.k8s.local/backups/etcd/main; "+
 		"etcd cluster events has no backup in s3://kops-state/atlas.k8s.local/backups/etcd/events")
 	p.addWarning("MU705", "atlas.k8s.local", "nodes-us-east-1a: spec.machineType m5.large -> t3.micro")
@@ -83,9 +84,9 @@ func wantInOrder(t *testing.T, text string, parts ...string) {
 func TestWhatTheOperatorConsentsToIsOnTheScreenWithThePrompt(t *testing.T) {
 	screen, above := showPrompt(t, proposalWithWarnings())
 	wantInOrder(t, screen, "PLAN gossip -> None", "The nodes' roles lose 2 IAM actions", "BEFORE YOU START",
-		"- Deployments' pods briefly run twice. Muster creates short-lived trial pods.", "! Untested: ", "! There is no usable etcd backup", "m5.large -> t3.micro (MU705).",
+		"! Workloads: 1 will be down (see above). Muster creates trial pods.", "! Untested: ", "! There is no usable etcd backup", "m5.large -> t3.micro (MU705).",
 		"! API downtime: about", "! Every pod restarts. Do not run kops update", "Type the cluster's name")
-	wantInOrder(t, above+" "+screen, "WARNINGS", "backups/etcd/events", "fix: find out why etcd-manager takes none", "--dry-run -v")
+	wantInOrder(t, above+" "+screen, "WARNINGS", "backups/etcd/events", "fix: find out why etcd-manager takes none", "--dry-run -v", "IMPACT ON WORKLOADS down", "shop/db PLAN")
 	if n := strings.Count(above+screen, "MU752"); n != 1 {
 		t.Errorf("what every migration does is said %d times", n)
 	}

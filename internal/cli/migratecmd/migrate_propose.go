@@ -132,6 +132,7 @@ func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) 
 	}
 
 	m.printWayToNextKops(ctx, w, p.seen, p.verdict)
+	findings.PrintImpact(w, width, d.Upgrade.Impact, m.verbose)
 	screen.print(w)
 	fmt.Fprintln(w)
 }
@@ -151,6 +152,9 @@ func (m *migration) cautionsOfThisCall(p proposal) (all []caution) {
 
 	if !p.account.IsZero() {
 		all = append(all, m.cautionAboutDecisions(p.account))
+	}
+	if impact := p.preview.Upgrade.Impact; impact != nil {
+		all = append(all, cautionAboutImpact(impact, p.preview.operatorApplies))
 	}
 
 	return all

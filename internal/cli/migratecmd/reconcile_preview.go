@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
@@ -112,6 +113,7 @@ func (d dryRun) print(w io.Writer, width int) {
 
 	d.printOpeningSummary(w)
 	d.printSteps(w, width)
+	findings.PrintImpact(w, width, d.Upgrade.Impact, d.verbose)
 	fmt.Fprintln(w)
 	d.printReadiness(w)
 	verdict, _ := d.verdict()

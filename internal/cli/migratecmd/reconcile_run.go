@@ -91,6 +91,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	}
 
 	statestore.PrintUpgrade(s.Err, console.PageWidth, r.Upgrade())
+	findings.PrintImpact(s.Err, console.PageWidth, r.Upgrade().Impact, o.verbose)
 	result, err := o.runAcrossLogins(ctx, s, r, r.Consent())
 	return o.finish(ctx, s, r, result, err)
 }

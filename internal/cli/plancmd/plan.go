@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/disk/atomicfile"
@@ -36,6 +37,7 @@ type planOptions struct {
 	manifest     []byte // of -f; nil for muster plan cluster
 
 	explain     string
+	verbose     bool
 	whyNot      string
 	diff        string
 	specChanges cmdflags.SpecChanges
@@ -126,7 +128,12 @@ func (o *planOptions) addTo(cmd *cobra.Command) {
 func groupFlags(cmd *cobra.Command, clusterFlags ...string) {
 	console.GroupFlags(cmd, "Cluster", clusterFlags...)
 	console.GroupFlags(cmd, "Migration", append([]string{"to"}, cmdflags.PlanFlags...)...)
-	console.GroupFlags(cmd, "Output", "output", "explain", "why-not", "diff", "spec-changes")
+
+	output := []string{"output", "explain", "why-not", "diff", "spec-changes"}
+	if cmd.Flags().Lookup("verbose") != nil { // a manifest has no workloads
+		output = append(output, "verbose")
+	}
+	console.GroupFlags(cmd, "Output", output...)
 }
 
 func helpForWhyNotFlag() string {
@@ -270,6 +277,10 @@ func (o *planOptions) write(s console.Streams, f plan.File, trace []string) erro
 
 // render returns a plan in format. HTML, Mermaid and DOT also show trace, a counterexample of --why-not, if any.
 func (o *planOptions) render(s console.Streams, f plan.File, format string, trace []string) ([]byte, error) {
+	if o.upgrade.Impact != nil && f.Refused == nil {
+		f.Impact = o.upgrade.Impact
+	}
+
 	switch format {
 	case "json":
 		return f.JSON()
@@ -299,6 +310,7 @@ func (o *planOptions) renderText(s console.Streams, f plan.File) string {
 	b.WriteString(console.FoldText(s.Fit(explain.Plan(f))))
 	if f.Refused == nil {
 		statestore.PrintUpgrade(&b, s.Width(), o.upgrade)
+		findings.PrintImpact(&b, s.Width(), o.upgrade.Impact, o.verbose)
 	}
 	return b.String()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/specchange"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
@@ -66,6 +67,9 @@ muster reconcile refuses to start the plan.
 			}
 			findings.Warn(s.Err, v)
 			o.upgrade = v.Upgrade
+			if v.Problem.Via == plan.Terraform || v.Problem.WhyManual() != "" { // a plan does not know whether its run gets --terraform
+				o.upgrade.Impact = o.upgrade.Impact.IfOperatorDrains()
+			}
 			o.next, o.current = newNextCommands(cmd, flags), specchange.Current{Spec: seen.Spec, Manifest: seen.Manifest}
 			return o.print(cmd.Context(), s, v.Plan, v.Facts)
 		},
@@ -74,6 +78,7 @@ muster reconcile refuses to start the plan.
 	o.addTo(cmd)
 	cmd.Flags().StringVar(&via.Kubeconfig, "kubeconfig", "", "kubeconfig `file` for the cluster (default: $KUBECONFIG, else ~/.kube/config)")
 	cmd.Flags().StringVar(&via.Context, "context", "", "`name` of the kubeconfig's context (default: the current context)")
+	cmd.Flags().BoolVarP(&o.verbose, "verbose", "v", false, "list all workloads that will be down, lose data or run twice")
 	groupFlags(cmd, "state", "name", "context", "kubeconfig")
 	return cmd
 }

@@ -22,13 +22,16 @@ const Format = "muster.dev/plan/v1"
 // File is a stored plan, with the facts that it was made from and a checksum.
 type File struct {
 	Format string `json:"format"`
-	// ID is the SHA-256 of everything else in the file, in hexadecimal.
+	// ID is the SHA-256 of everything else in the file but Impact, in hexadecimal.
 	ID string `json:"id"`
 	// Model identifies the model that the plan was made with; see [Model].
 	// A stored file may lack it.
 	Model    string `json:"model,omitempty"`
 	Observed []Fact `json:"observed"`
 	Plan
+	// Impact tells the file's readers what the plan would do to the workloads that ran when it was made. Those keep changing, so it is no
+	// part of the plan: [Read] drops it, and a run looks at them again.
+	Impact any `json:"impact,omitempty"`
 }
 
 // FileError means that a plan file must not be used.
@@ -61,9 +64,9 @@ func (f File) KopsVersion() string {
 	return version.Value
 }
 
-// digest returns the hexadecimal SHA-256 of the plan file as JSON, without its ID.
+// digest returns the hexadecimal SHA-256 of the plan file as JSON, without its ID and its Impact.
 func (f File) digest() string {
-	f.ID = ""
+	f.ID, f.Impact = "", nil
 	data, err := json.Marshal(f)
 	if err != nil {
 		return "" // unreachable: every field can be encoded
@@ -193,7 +196,7 @@ func decode(data []byte) (File, error) {
 	if err := f.Problem.checkSoak(); err != nil {
 		return f, err
 	}
-	f.Problem.PreviousKops = f.KopsVersion()
+	f.Problem.PreviousKops, f.Impact = f.KopsVersion(), nil
 	if !isKnownModel(f.Model) {
 		return f, nil // its states are packed in another way
 	}

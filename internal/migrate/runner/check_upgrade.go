@@ -115,6 +115,9 @@ func (r *Runner) audit(ctx context.Context) error {
 func (r *Runner) setUpgrade() {
 	r.upgrade = audit.CheckUpgrade(r.verdict.Input, r.config.Plan.Problem.To, r.acceptances()...)
 	r.upgrade.Blockers = append(r.upgrade.Blockers, audit.UnverifiableJoins(r.verdict.Input)...)
+	if p := r.config.Plan.Problem; r.request.OperatorApplies(p.Via) || p.WhyManual() != "" {
+		r.upgrade.Impact = r.upgrade.Impact.IfOperatorDrains()
+	}
 	if err := r.probePods.unknown; err != nil {
 		r.upgrade.NotChecked = append(r.upgrade.NotChecked, "whether the API server admits Muster's probe pods: "+humanize.FirstLine(err))
 	}

@@ -44,7 +44,7 @@ func Plan(f plan.File) string {
 	if plan.ReplacesWorkers(f.Steps) {
 		fmt.Fprintf(&b, "Replacements: %s; %s.\n", f.DescribeWorkerReplacements(), p.DescribeLimit())
 		if p.Via != plan.Lab && p.WhyManual() == "" {
-			fmt.Fprintf(&b, "%s.\n", ExtraPods)
+			fmt.Fprintln(&b, "Deployments' pods briefly run twice. Muster creates short-lived trial pods.")
 		}
 	}
 	for _, d := range h.Downtime {
@@ -68,9 +68,6 @@ func describeExtraInstances(p plan.Problem) string {
 	}
 	return text
 }
-
-// ExtraPods announces the pods that a run adds while it moves workloads. It lacks its final period, and fits one row of a list.
-const ExtraPods = "Deployments' pods briefly run twice. Muster creates short-lived trial pods"
 
 func writeSection(b *strings.Builder, heading string, items []string) {
 	if len(items) > 0 {
