@@ -34,6 +34,10 @@ func (c *Cluster) TerminateForOthers(name string) {
 	defer c.enter()()
 
 	if n := c.nodeByName[name]; n != nil && !n.terminated {
+		for _, p := range n.movablePods() {
+			c.note(p.workload, p.Name+" is on a node that is terminated by somebody else")
+		}
+
 		c.terminate(n)
 		c.terminations[len(c.terminations)-1] = Termination{Node: name, At: c.now}
 	}
