@@ -136,6 +136,11 @@ func judgeOperatorsPod(p Pod, c Context) (Way, string) {
 // RunsTasks reports whether the kind of an owner shows that its pods serve nobody, and end by themselves.
 func RunsTasks(owner health.Ref) bool { return isNamedLike(owner.Kind, "Job", "Run", "Workflow") }
 
+// IsTask reports whether a pod is one of a Job or the like, which serves nobody. An operator's pod may be a server, although it runs once.
+func IsTask(runsOnce bool, owner health.Ref) bool {
+	return runsOnce && (!owner.IsCustom() || RunsTasks(owner))
+}
+
 // keepsReplicas reports whether a pod's owner says how many pods it keeps running.
 func keepsReplicas(p Pod, c Context) bool {
 	owner := c.Owner(p.Owner)

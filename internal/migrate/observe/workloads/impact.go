@@ -42,7 +42,7 @@ type servingWorkload struct {
 
 // recordPod records a pod. g is the instance group of its node, and zero if the migration does not replace that node.
 func (x servingIndex) recordPod(p *corev1.Pod, d podmove.Pod, g cluster.Group) {
-	isTask := d.RunsOnce && d.HasOwner() && (!d.Owner.IsCustom() || podmove.RunsTasks(d.Owner))
+	isTask := d.HasOwner() && podmove.IsTask(d.RunsOnce, d.Owner)
 	isLeftOut := isTask || isStatic(p) || health.IsMusters(p) || health.IsDNSController(p)
 	if isLeftOut || !health.IsEvictable(p) || !health.IsLive(p) || !health.IsReady(p) {
 		return

@@ -46,10 +46,7 @@ func (d *decider) caseOf(t *turn, m *move, p *observedPod, j judgement) Case {
 	return c
 }
 
-// isTask reports whether the pod is one of a Job or the like, which serves nobody. An operator's pod may be a server, although it runs once.
-func (m *move) isTask() bool {
-	return m.RunsOnce && (!m.Owner.IsCustom() || podmove.RunsTasks(m.Owner))
-}
+func (m *move) isTask() bool { return podmove.IsTask(m.RunsOnce, m.Owner) }
 
 // nodelessGrace is how long a pod must have been without a node before another pod follows it. An autoscaler reacts within that time.
 const nodelessGrace = 30 * time.Second
