@@ -27,9 +27,38 @@ func (f *runFlags) restoreEditsTasks(a runstate.Account, run string) []task {
 	return []task{newTask(a.DescribeSaved(), runstate.SavedEditsCommand(f.Shell(), run))}
 }
 
-// cautionAboutDecisions sums up the account with which a migration would begin. Its details name everything, unless the operator has
-// just decided it all in answers to questions.
-func (m *migration) cautionAboutDecisions(a runstate.Account) caution {
+// cautionsAboutDecisions sums up the account with which a migration would begin. What it destroys has a caution of its own.
+func (m *migration) cautionsAboutDecisions(a runstate.Account) (all []caution) {
+	destroyed := a.Destroyed()
+	a.GivenUp = a.Changed()
+
+	if !a.IsZero() {
+		all = append(all, m.cautionAboutChanges(a))
+	}
+	if len(destroyed) > 0 {
+		all = append(all, cautionAboutDestruction(destroyed))
+	}
+
+	return all
+}
+
+// cautionAboutDestruction names what ends with the old nodes. The acceptances may be days old, and another person's.
+func cautionAboutDestruction(destroyed []runstate.Decision) caution {
+	names := lists.Map(destroyed, func(d runstate.Decision) string { return humanize.Line(d.Name()) })
+	reasons := lists.Map(destroyed, func(d runstate.Decision) string {
+		return fmt.Sprintf("%s (reason: %s)", humanize.Line(d.Name()), humanize.Line(d.Reason))
+	})
+
+	return caution{
+		severity: audit.Critical, staysOnScreen: true,
+		text:    "The migration DESTROYS " + humanize.FirstFew(names, ", "),
+		details: "As accepted, the migration destroys the following, and no rollback brings it back: " + strings.Join(reasons, "; ") + ".",
+	}
+}
+
+// cautionAboutChanges sums up what updates keep and change. Its details name everything, unless the operator has just decided it all in
+// answers to questions.
+func (m *migration) cautionAboutChanges(a runstate.Account) caution {
 	var parts []string
 	if len(a.Kept) > 0 {
 		specs := lists.Union(nil, lists.Map(a.Kept, func(d runstate.Decision) string { return d.Subject }))

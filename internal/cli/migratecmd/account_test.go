@@ -16,9 +16,15 @@ import (
 
 func TestTheOperatorsDecisionsStayOnTheScreenWithTheQuestion(t *testing.T) {
 	account := runstate.Account{GivenUp: []runstate.Decision{{Subject: "ConfigMap/kube-system/cilium-config", Field: "data.mtu"}}}
+	for _, subject := range []string{"shop/statefulset/ledger", "shop/deployment/thumbnails"} {
+		given := change.Forecast{}.GivenUp(audit.Finding{ID: audit.DataOnNode, Subject: subject})
+		given.Reason = "it is only a cache"
+		account.GivenUp = append(account.GivenUp, given)
+	}
+
 	m := new(migration)
 	m.accept = "accept.yaml"
-	cautions := []caution{m.cautionAboutDecisions(account)}
+	cautions := m.cautionsAboutDecisions(account)
 	for range 12 {
 		cautions = append(cautions, caution{severity: audit.High, text: strings.Repeat("A warning. ", 12)})
 	}
@@ -33,6 +39,11 @@ func TestTheOperatorsDecisionsStayOnTheScreenWithTheQuestion(t *testing.T) {
 	}
 	if !strings.Contains(above.String(), "ConfigMap/kube-system/cilium-config") {
 		t.Errorf("nothing names what is given up:\n%s", &above)
+	}
+
+	const destruction = "The migration DESTROYS the data of shop/statefulset/ledger, the data of shop/deployment/thumbnails."
+	if !strings.HasSuffix(strings.Join(strings.Fields(screen.String()), " "), destruction) || !strings.Contains(above.String(), "cache") {
+		t.Errorf("the data is not the last thing before the question, or its reason is missing:\n%s%s", &above, &screen)
 	}
 }
 

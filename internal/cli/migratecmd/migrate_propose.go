@@ -150,9 +150,7 @@ func (m *migration) cautionsOfThisCall(p proposal) (all []caution) {
 		add(text)
 	}
 
-	if !p.account.IsZero() {
-		all = append(all, m.cautionAboutDecisions(p.account))
-	}
+	all = append(all, m.cautionsAboutDecisions(p.account)...)
 	if impact := p.preview.Upgrade.Impact; impact != nil {
 		all = append(all, cautionAboutImpact(impact, p.preview.operatorApplies))
 	}

@@ -121,9 +121,19 @@ func (o *reconcileOptions) printWorkloadQuestion(w io.Writer, width int, stopped
 	fmt.Fprintln(w)
 }
 
-// printWorkloads prints, for a last screen, how the workloads compare with those before the run, and which the run has gone on without.
+// printWorkloads prints, for a last screen, how the workloads compare with those before the run, which the run has gone on without, and
+// which were down.
 func printWorkloads(w io.Writer, workloads runstate.Workloads) {
 	for _, line := range workloads.Lines() {
+		fmt.Fprintln(w, line)
+	}
+	printOutages(w, workloads)
+}
+
+// printOutages prints the workloads that were down for longest, or that none was. It prints nothing if that was not measured.
+func printOutages(w io.Writer, workloads runstate.Workloads) {
+	const most = 3
+	for _, line := range workloads.Outages.Lines(most) {
 		fmt.Fprintln(w, line)
 	}
 }

@@ -67,6 +67,7 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 		}
 	case runstate.EndedAborted:
 		fmt.Fprintf(w, "Aborted. %s has no temporary changes left.\n", o.Name)
+		printOutages(w, r.Workloads)
 		printUnlessEmpty(w, runstate.DescribeExtraAfterAbort(r.ExtraInstances))
 		if r.Reached > 0 {
 			var rows runstate.Rows

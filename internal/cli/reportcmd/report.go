@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -125,6 +126,7 @@ func (o *reportOptions) writeReport(ctx context.Context, s console.Streams) erro
 	}
 	fmt.Fprintf(s.Err, "muster: wrote %s\n", path)
 	if key == nil {
+		warnOfStaleSignature(ctx, s, path, data)
 		return nil
 	}
 	sig, err := sshsig.Sign(key, signatureNamespace, data)
@@ -136,6 +138,21 @@ func (o *reportOptions) writeReport(ctx context.Context, s console.Streams) erro
 	}
 	fmt.Fprintf(s.Err, "muster: wrote %s.sig, signed with key %s\n", path, ssh.FingerprintSHA256(key.PublicKey()))
 	return nil
+}
+
+// warnOfStaleSignature says so if an unsigned report has replaced one whose signature is still there.
+func warnOfStaleSignature(ctx context.Context, s console.Streams, path string, data []byte) {
+	if info, err := os.Stat(path + ".sig"); err != nil || !info.Mode().IsRegular() {
+		return
+	}
+
+	sig, err := s.ReadFile(ctx, path+".sig")
+	if err == nil {
+		_, err = sshsig.Verify(signatureNamespace, data, sig)
+	}
+	if err != nil {
+		fmt.Fprintf(s.Err, "muster: warning: %s.sig does not match the new report; delete it, or sign again with --sign-key\n", path)
+	}
 }
 
 // checkOutputFile refuses to overwrite the signing key, or a JSON file that is not a report.
@@ -176,7 +193,14 @@ func (o *reportOptions) buildReport(ctx context.Context, s console.Streams) (rep
 	case err != nil:
 		return report.Migration{}, err
 	}
-	return report.FromRecord(r, l, time.Now())
+
+	m, err := report.FromRecord(r, l, time.Now())
+	if v := m.View; v != nil {
+		v.Unsafe = v.CheckResumable(ctx, v.AsOf)
+		v.Stop = v.AddLeftovers(ctx, st, v.Stop, v.AsOf)
+	}
+
+	return m, err
 }
 
 func renderReport(m report.Migration, format string) ([]byte, error) {

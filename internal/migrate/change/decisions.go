@@ -31,7 +31,21 @@ func (f Forecast) GivenUp(finding audit.Finding) runstate.Decision {
 	if isChange {
 		return GivenUp([]drift.Change{c})[0]
 	}
-	return runstate.Decision{Subject: nameSubject(finding.Subject), Change: finding.Observed}
+	return runstate.Decision{Subject: nameSubject(finding.Subject), Change: finding.Observed, Destroys: nameDestroyed(finding)}
+}
+
+// nameDestroyed returns what the replacement of a node destroys if a finding is accepted; empty for a finding about anything else.
+func nameDestroyed(finding audit.Finding) string {
+	switch finding.ID {
+	case audit.DataOnNode:
+		return "the data of " + finding.Subject
+	case audit.VolumeOnNode:
+		return "the data of PersistentVolume " + finding.Subject
+	case audit.PodIsLost:
+		return finding.Subject
+	}
+
+	return ""
 }
 
 // nameSubject returns the subject of a finding in words if it is a setting of nodes, whose subject is only for a file of acceptances.

@@ -32,7 +32,9 @@ func (a Agreement) decisions(forecast change.Forecast) (d runstate.Decisions) {
 	for _, accepted := range a.Accepted {
 		f := audit.Finding{ID: accepted.ID, Subject: accepted.Subject, Observed: accepted.Observed, Values: accepted.Values}
 		if f.IsForTheOperatorToJudge() && !accepted.Keep {
-			d.GivenUp = append(d.GivenUp, forecast.GivenUp(f))
+			given := forecast.GivenUp(f)
+			given.Reason = accepted.Reason
+			d.GivenUp = append(d.GivenUp, given)
 		}
 	}
 

@@ -28,6 +28,10 @@ type Decision struct {
 	Field   string `json:"field,omitempty"`
 	// Change is what the operator was told of a change that is given up.
 	Change string `json:"change,omitempty"`
+	// Destroys names what ends with a node, such as "the data of shop/statefulset/db". It is empty for a change that an update makes.
+	Destroys string `json:"destroys,omitempty"`
+	// Reason is the operator's, from the acceptance of a finding.
+	Reason string `json:"reason,omitempty"`
 }
 
 // A SavedObject is a copy of an object in the cluster, from before an update undid an edit of it.
@@ -119,6 +123,16 @@ func NewDecisionNote(d Decisions) DecisionNote {
 	return DecisionNote{journal.NoteDetail{What: strings.Join(parts, "; ")}, d}
 }
 
+// Destroyed returns those of the things given up that end with their nodes.
+func (d Decisions) Destroyed() []Decision {
+	return slices.DeleteFunc(slices.Clone(d.GivenUp), func(given Decision) bool { return given.Destroys == "" })
+}
+
+// Changed returns the other things given up, which updates change.
+func (d Decisions) Changed() []Decision {
+	return slices.DeleteFunc(slices.Clone(d.GivenUp), func(given Decision) bool { return given.Destroys != "" })
+}
+
 // SavedObjects names each object that has a copy.
 func (d Decisions) SavedObjects() (names []string) {
 	for _, saved := range d.Saved {
@@ -132,7 +146,7 @@ type Account struct {
 	Decisions
 	// LeftAlone are the types of resources that the migration's updates leave alone, and that the operator's next update does not.
 	LeftAlone []string `json:"leftAlone,omitempty"`
-	// Updated means that an update has begun. Until then, all that is given up is still in place.
+	// Updated means that an update has begun. Until then, all that updates change is still in place.
 	Updated bool `json:"updated"`
 }
 
@@ -189,12 +203,16 @@ func (a Account) Lines(most int) (lines []string) {
 		lines = append(lines, "Kept until your own next kops update: all resources of the type "+strings.Join(a.LeftAlone, ", ")+".")
 	}
 
-	switch {
-	case len(a.GivenUp) == 0:
+	if destroyed := a.Destroyed(); len(destroyed) > 0 {
+		lines = append(lines, "Lost for good with the nodes that the run replaces: "+nameAll(destroyed, most)+".")
+	}
+
+	switch changed := a.Changed(); {
+	case len(changed) == 0:
 	case a.Updated:
-		lines = append(lines, "Given up: "+nameAll(a.GivenUp, most)+".")
+		lines = append(lines, "Given up: "+nameAll(changed, most)+".")
 	default:
-		lines = append(lines, "Given up, but still in place, since no update has run: "+nameAll(a.GivenUp, most)+".")
+		lines = append(lines, "Given up, but still in place, since no update has run: "+nameAll(changed, most)+".")
 	}
 	return lines
 }
@@ -210,20 +228,23 @@ func (a Account) Reminder(t shell.Target, run string) []string {
 }
 
 // HasEditsToRestore reports whether an update may have undone an edit of a saved object, which the run does not make again.
-func (a Account) HasEditsToRestore() bool {
-	for _, object := range a.SavedObjects() {
+func (a Account) HasEditsToRestore() bool { return a.Updated && len(a.objectsToRestore()) > 0 }
+
+// objectsToRestore returns the saved objects with an edit that the run does not make again.
+func (a Account) objectsToRestore() []string {
+	return slices.DeleteFunc(a.SavedObjects(), func(object string) bool {
 		isAboutIt := func(d Decision) bool { return d.Subject == object }
-		isWhollyKept := slices.ContainsFunc(a.MadeAgain, isAboutIt) && !slices.ContainsFunc(a.GivenUp, isAboutIt)
-		if !isWhollyKept {
-			return a.Updated
-		}
-	}
-	return false
+		return slices.ContainsFunc(a.MadeAgain, isAboutIt) && !slices.ContainsFunc(a.GivenUp, isAboutIt)
+	})
 }
 
 // DescribeSaved returns the words that lead up to [SavedEditsCommand].
 func (a Account) DescribeSaved() string {
-	return "To make your edits of " + humanize.Count(len(a.SavedObjects()), "saved object") + " again:"
+	if !a.HasEditsToRestore() {
+		return "No edit has to be made again. To get " + humanize.Count(len(a.SavedObjects()), "saved object") + ":"
+	}
+
+	return "To make your edits of " + humanize.Count(len(a.objectsToRestore()), "saved object") + " again:"
 }
 
 // SavedEditsCommand returns the command that gets the objects which a run has saved. It still works once another run has begun.
@@ -234,12 +255,15 @@ func SavedEditsCommand(t shell.Target, run string) shell.Line {
 // mostFields is how many fields of one subject a sentence names.
 const mostFields = 2
 
+// Name returns what a decision is about, such as "data.mtu of ConfigMap/kube-system/cilium-config".
+func (d Decision) Name() string { return nameAll([]Decision{d}, 0) }
+
 // nameAll names the first subjects of some decisions with their fields, or all with 0.
 func nameAll(decisions []Decision, most int) string {
 	var subjects []string
 	fields := map[string][]string{}
 	for _, d := range decisions {
-		subjects = lists.Union(subjects, []string{d.Subject})
+		subjects = lists.Union(subjects, []string{cmp.Or(d.Destroys, d.Subject)})
 		if d.Field != "" {
 			fields[d.Subject] = lists.Union(fields[d.Subject], []string{d.Field})
 		}

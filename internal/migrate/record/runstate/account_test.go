@@ -21,7 +21,7 @@ func TestTheAccountNamesWhatWasKeptAndGivenUp(t *testing.T) {
 		entryWith(journal.Begun, "", journal.BegunDetail{Direction: journal.Forward, Flags: []journal.Flag{overrides}}),
 		entryWith(journal.Note, ResultDecisions, NewDecisionNote(Decisions{
 			Kept:    []Decision{{Subject: "instance group nodes", Field: "spec.maxSize"}},
-			GivenUp: []Decision{{Subject: cilium, Field: "data.mtu"}, {handler, "a", ""}, {handler, "b", ""}, {handler, "c", ""}},
+			GivenUp: []Decision{{Subject: cilium, Field: "data.mtu"}, {Subject: handler, Field: "a"}, {Subject: handler, Field: "b"}, {Subject: handler, Field: "c"}},
 			Saved:   []SavedObject{{Object: cilium, Copy: "1"}},
 		})),
 	}

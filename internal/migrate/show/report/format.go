@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
@@ -129,9 +128,9 @@ func (m Migration) probeAge() string {
 
 const probeDelay = "Probes are recorded only when an action or the process ends. The terminal of muster reconcile shows them live."
 
-// FormatTransition returns the DNS modes before and after the migration, joined by an arrow.
+// FormatTransition returns what the plan does, with an arrow between the DNS modes before and after it.
 func (m Migration) FormatTransition(arrow string) string {
-	return plan.DNSMode(cluster.DNSMode(m.From)) + " " + arrow + " " + plan.DNSMode(cluster.DNSMode(m.To))
+	return strings.Replace(m.Modes, "->", arrow, 1)
 }
 
 // statusText returns the verdict if there is one, and otherwise the state. A rollback or an abort is not shown as a failure.
@@ -156,6 +155,9 @@ func (m Migration) statusColor() string {
 // verdictLines returns the state and what it means, a sentence or two a line.
 func (m Migration) verdictLines() []string {
 	lines := []string{m.Summary()}
+	if m.View != nil && m.View.Stop.Urgent {
+		lines = append(lines, m.View.Stop.DescribeUrgency())
+	}
 	if m.Outage != nil {
 		lines = append(lines, m.Outage.Headline()+".")
 	}
@@ -171,9 +173,14 @@ func (m Migration) verdictLines() []string {
 	return lines
 }
 
-// outageCommand returns the command to type during an outage.
-func (m Migration) outageCommand() string {
-	return shell.Command("muster reconcile %s %s", m.OutageVerb(), m.shell().Args()).String()
+// costLines returns what the run has cost the applications, for the header.
+func (m Migration) costLines() []string {
+	lines := m.lossLines()
+	if o := m.Workloads.Outages; o != nil {
+		lines = append(lines, o.Summary()+".")
+	}
+
+	return lines
 }
 
 // shell returns how commands name the cluster. A report is read on other machines, too.
@@ -311,17 +318,6 @@ func (a MigrationAction) describeOutcome() string {
 		parts = append(parts, fmt.Sprintf("%d attempts", a.Attempts))
 	}
 	return strings.Join(parts, ", ")
-}
-
-func (r Run) describeHowEnded() string {
-	switch {
-	case r.Result == "":
-		return "not recorded: it is still running, or was killed"
-	case r.Why == "" || r.Why == r.Result:
-		return DescribeResult(r.Result)
-	default:
-		return DescribeResult(r.Result) + ": " + r.Why
-	}
 }
 
 func (r Rollback) describeStepsOrWhyImpossible() string {

@@ -17,10 +17,15 @@ import (
 // FromJournal makes the report of a plan from the entries of its journal, oldest first. It fails if an entry belongs to
 // another plan or cannot be decoded.
 func FromJournal(f plan.File, entries []journal.Entry) (Migration, error) {
-	b := builder{file: f, facts: f.Observed, pathIndex: map[pathKey]int{}, duringDowntime: map[int][]probe.Availability{}, downtimeEvents: map[int][]string{}}
+	return build(runstate.Record{Plan: f, Entries: entries})
+}
+
+func build(r runstate.Record) (Migration, error) {
+	f, entries := r.Plan, r.Entries
+	b := builder{file: f, stored: requestsIn(r.Control), facts: f.Observed, pathIndex: map[pathKey]int{}, duringDowntime: map[int][]probe.Availability{}, downtimeEvents: map[int][]string{}}
 	b.m = Migration{
 		Format: MigrationFormat, Cluster: f.Problem.Cluster, From: string(f.Problem.StartMode()), To: string(f.Problem.To),
-		Via: string(f.Problem.Via), Plan: f.ID,
+		Via: string(f.Problem.Via), Plan: f.ID, Run: runstate.RunID(f), Modes: f.Problem.DescribeModes(),
 		Runs: []Run{}, Steps: []MigrationStep{}, Availability: []probe.Availability{}, Permissions: []Permission{}, TemporaryChanges: []TemporaryChange{}, Rollback: []Rollback{}, Commands: []Command{},
 		Journal: JournalRef{Entries: len(entries)},
 	}
@@ -35,19 +40,23 @@ func FromJournal(f plan.File, entries []journal.Entry) (Migration, error) {
 		}
 	}
 	b.m.Workloads = runstate.WorkloadsOf(entries)
-	b.m.Account = b.m.newAccount(runstate.AccountOf(entries), runstate.RunID(f))
-	if rollback, ok := (runstate.Record{Plan: f, Entries: entries}).Rollback(); ok {
+	b.m.Account = b.m.newAccount(runstate.AccountOf(entries), b.m.Run)
+	if rollback, ok := r.Rollback(); ok {
 		b.m.RollbackNow = &rollback
 	}
+	b.sortRequests()
 	b.finish(entries)
 	return b.m, nil
 }
 
 // FromRecord returns the report of a run, with its state.
 func FromRecord(r runstate.Record, l lock.State, now time.Time) (Migration, error) {
-	m, err := FromJournal(r.Plan, r.Entries)
+	m, err := build(r)
 	if err == nil {
 		m.RunState, err = r.State(l, now)
+	}
+	if err == nil {
+		m.View, err = m.viewOf(r, l)
 	}
 	return m, err
 }
@@ -75,6 +84,8 @@ type builder struct {
 
 	// canaries are the nodes whose successors were launched as canaries. A later step replaces them.
 	canaries []string
+	// stored are the requests of the run's control object.
+	stored []storedRequest
 }
 
 type pathKey struct {
@@ -317,14 +328,17 @@ func (b *builder) addNote(e journal.Entry, d journal.NoteDetail) error {
 	if e.Result == runstate.ResultAPIDown || e.Result == runstate.ResultAPIUp || e.Result == runstate.ResultClusterState {
 		return nil // see [journal.RunState.Outage] and [runstate.Stop]
 	}
-	if e.Result == runstate.ResultGivenUp || e.Result == runstate.ResultWorkloads || e.Result == runstate.ResultOutages {
+	if e.Result == runstate.ResultGivenUp {
+		return decodeDetail(e, b.addGivenUpWorkload)
+	}
+	if e.Result == runstate.ResultWorkloads || e.Result == runstate.ResultOutages {
 		return nil // see [Migration.Workloads]
 	}
 	if e.Result == runstate.ResultStoppingPods {
 		return nil // only the journal lists each pod
 	}
 	if e.Result == runstate.ResultDecisions {
-		return nil // see [Migration.Account]
+		return decodeDetail(e, b.addDecisions)
 	}
 	if e.Result == runstate.ResultDiscarding || e.Result == runstate.ResultVolumesFree {
 		i := b.stepIndex(e)
@@ -341,7 +355,13 @@ func (b *builder) addNote(e journal.Entry, d journal.NoteDetail) error {
 		}
 		return err
 	}
-	b.m.Commands = append(b.m.Commands, Command{At: e.Time, By: e.By, What: cmp.Or(d.What, e.Result), Direction: b.pass.Direction, Step: e.Step})
+
+	c := Command{At: e.Time, By: e.By, What: cmp.Or(d.What, e.Result), Direction: b.pass.Direction, Step: e.Step}
+	b.m.Commands = append(b.m.Commands, c)
+	if e.Result != runstate.EndedWaiting { // which the run says, and no operator
+		b.addRequest(c)
+	}
+
 	return nil
 }
 

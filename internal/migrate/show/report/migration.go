@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
+	"github.com/muster-dev/muster/internal/migrate/show/status"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 )
 
@@ -27,6 +28,9 @@ type Migration struct {
 	To      string `json:"to"`
 	Via     string `json:"via"`
 	Plan    string `json:"plan"` // the plan's ID
+	Run     string `json:"run"`
+	// Modes is what the plan does, in the words of its headline, such as "gossip -> None with kOps 1.37".
+	Modes string `json:"modes"`
 	// Verdict is pass if every step was done and all its gates passed; fail if the run was stopped, aborted or rolled
 	// back; unknown while it is unfinished.
 	Verdict journal.Verdict `json:"verdict"`
@@ -47,6 +51,8 @@ type Migration struct {
 	// Workloads has the latest comparison with the workloads before the run, and those that the run has gone on without.
 	Workloads runstate.Workloads `json:"workloads,omitzero"`
 	Account   Account            `json:"account,omitzero"`
+	// Losses are all that was given up, oldest first.
+	Losses []Loss `json:"losses,omitempty"`
 	// Downtime is the API downtime that the plan announced, as measured.
 	Downtime []Downtime `json:"downtime,omitempty"`
 	// Unmeasured are the probe sources that did not measure.
@@ -57,7 +63,12 @@ type Migration struct {
 	// RollbackNow is what a rollback would do after the last entry; nil if none applies.
 	RollbackNow *runstate.Rollback `json:"rollbackNow,omitempty"`
 	Commands    []Command          `json:"said"`
-	Journal     JournalRef         `json:"journal"`
+	// Requests are in the order in which they were made. [FromJournal] has only those that reached the run.
+	Requests []Request  `json:"requests,omitempty"`
+	Journal  JournalRef `json:"journal"`
+
+	// View has the urgency, the advice and the commands of an unfinished run. Only [FromRecord] sets it.
+	View *status.View `json:"-"`
 }
 
 // The statuses of a step.

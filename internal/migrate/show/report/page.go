@@ -19,9 +19,7 @@ func (m Migration) HTML() string {
 	m.NoAges = true
 	m.renderHeader(&p, asOf)
 	p.Put("<main>\n")
-	if m.Outage != nil {
-		p.Put("<h2>Outage</h2>\n<pre>%s</pre>\n<p>Next: <code>%s</code></p>\n", strings.Join(m.Outage.Details(), "\n"), m.outageCommand())
-	}
+	m.renderNext(&p)
 	m.availabilityCharts(&p)
 	m.renderDowntimeTable(&p)
 	m.renderSteps(&p)
@@ -31,7 +29,8 @@ func (m Migration) HTML() string {
 	m.renderPermissions(&p)
 	m.renderTemporaryChanges(&p)
 	m.renderRollbacks(&p)
-	m.renderProcessesAndOperatorCommands(&p)
+	m.renderRequests(&p)
+	m.renderProcesses(&p)
 	p.Put("</main>\n<footer>Made from plan <code>%s</code> and a journal of %s. The SHA-256 of the last entry is <code>%s</code>. Times are UTC. "+
 		"If this report was signed, verify it with <code>muster report verify FILE --key PUBLIC-KEY</code>.</footer>\n",
 		m.Plan, m.Journal.describeEntryCount(), m.Journal.Head)
@@ -41,8 +40,13 @@ func (m Migration) HTML() string {
 
 // renderHeader renders the verdict, its reason and the key figures.
 func (m Migration) renderHeader(p *page.Page, asOf string) {
-	p.Put("<header>\n<p class=\"soft\">Migration report</p>\n<h1>%s</h1>\n<p>%s, via %s. %s.%s</p>\n<p class=\"verdict\">%s %s</p>\n<dl class=\"figures\">\n",
-		m.Cluster, m.FormatTransition("→"), m.Via, m.dateRange(), asOf, page.Tag(m.statusColor(), m.statusText()), strings.Join(m.verdictLines(), " "))
+	p.Put("<header>\n<p class=\"soft\">Migration report</p>\n<h1>%s</h1>\n<p>%s, via %s, run %s. %s.%s</p>\n<p class=\"verdict\">%s %s</p>\n",
+		m.Cluster, m.FormatTransition("→"), m.Via, m.Run, m.dateRange(), asOf, page.Tag(m.statusColor(), m.statusText()), strings.Join(m.verdictLines(), " "))
+	for _, line := range m.costLines() {
+		p.Put("<p>%s</p>\n", line)
+	}
+
+	p.Put("<dl class=\"figures\">\n")
 	sent, failed, longest := m.probeTotals()
 	done, planned := m.countPlannedSteps()
 	passed, gates := m.countChecks()

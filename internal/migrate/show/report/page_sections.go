@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/show/page"
 )
 
@@ -22,15 +23,6 @@ func (m Migration) renderReplacedNodes(p *page.Page) {
 		rows = append(rows, []any{n.Group, name, n.Step, formatTime(n.At)})
 	}
 	p.Table([]string{"instance group", "node", "=in step", "=at"}, rows)
-}
-
-func (m Migration) renderWorkloads(p *page.Page) {
-	lines := m.Workloads.Lines()
-	if len(lines) == 0 {
-		return
-	}
-
-	p.Put("<h2>Workloads</h2>\n<ul>\n%s</ul>\n", page.Items(lines))
 }
 
 func (m Migration) renderPermissions(p *page.Page) {
@@ -74,16 +66,29 @@ func (m Migration) renderTemporaryChanges(p *page.Page) {
 // the same rollback share a row.
 func (m Migration) renderRollbacks(p *page.Page) {
 	p.Put("<h2>Rollback</h2>\n")
-	if r := m.RollbackNow; r != nil {
-		p.Put("<p>A rollback now %s.</p>\n<ol>\n%s</ol>\n", r.Summary(), page.Items(r.Titles))
+	now := m.RollbackNow
+	isImpossible := now != nil && now.WhyImpossible != ""
+	switch {
+	case m.State == journal.StateRolledBack:
+		p.Put("<p>The run was rolled back, so no step is left to undo. The steps of that rollback are listed above.</p>\n")
+		return
+	case isImpossible:
+		p.Put("<p>A rollback is no longer possible: %s.</p>\n", now.WhyImpossible)
+	case now != nil:
+		p.Put("<p>A rollback now %s.</p>\n<ol>\n%s</ol>\n", now.Summary(), page.Items(now.Titles))
 	}
 
-	if len(m.Rollback) == 0 {
+	switch {
+	case len(m.Rollback) == 0:
 		p.Put("<p class=\"soft\">No step is done.</p>\n")
 		return
+	case isImpossible:
+		p.Put("<p>Until then, the run had these rollbacks, which the planner verified:</p>\n")
+	default:
+		p.Put("<p><code>%s</code> previews a rollback, and <code>--yes</code> runs it. With <code>--to N</code> it keeps steps 1 to N. The planner verified these complete rollbacks:</p>\n",
+			m.shell().Muster("reconcile rollback").String())
 	}
-	p.Put("<p><code>%s</code> previews a rollback, and <code>--yes</code> runs it. With <code>--to N</code> it keeps steps 1 to N. The planner verified these complete rollbacks:</p>\n",
-		m.shell().Muster("reconcile rollback").String())
+
 	var rows [][]any
 	for i := 0; i < len(m.Rollback); {
 		first, way := m.Rollback[i], m.Rollback[i].describeStepsOrWhyImpossible()
@@ -100,18 +105,29 @@ func (m Migration) renderRollbacks(p *page.Page) {
 	p.Table([]string{"=after step", "=since", "rollback"}, rows)
 }
 
-func (m Migration) renderProcessesAndOperatorCommands(p *page.Page) {
-	p.Put("<h2>Processes</h2>\n")
-	var rows [][]any
+// renderProcesses renders a list, since a table would leave no room for why a process has ended.
+func (m Migration) renderProcesses(p *page.Page) {
+	p.Put("<h2>Processes</h2>\n<ol>\n")
 	for _, r := range m.Runs {
-		rows = append(rows, []any{r.Direction.Label(), r.By, formatTime(r.Began), humanize.Duration(r.Ended.Sub(r.Began)), r.describeHowEnded(), fmt.Sprint(r.Token), r.MusterVersion})
-	}
-	p.Table([]string{"=direction", "~by", "=started", ">duration", "result", ">lock token", "~muster"}, rows)
-	if len(m.Commands) > 0 {
-		p.Put("<h3>Approvals, pauses and aborts</h3>\n<ul>\n")
-		for _, s := range m.Commands {
-			p.Put("<li><span class=\"soft\">%s</span> %s</li>\n", formatTime(s.At), strings.TrimSpace(s.By+": "+s.What))
+		result := "no result is recorded, so it is still running or was killed"
+		if r.Result != "" {
+			result = DescribeResult(r.Result)
 		}
-		p.Put("</ul>\n")
+
+		p.Put("<li><p>%s, started %s: %s</p>\n", humanize.Capitalize(r.Direction.Label()), formatTime(r.Began), result)
+		p.Put("<p class=\"soft\">By %s, for %s, with lock token %s. %s</p>\n", r.By, humanize.Duration(r.Ended.Sub(r.Began)), fmt.Sprint(r.Token), r.describeVersion())
+		if r.Why != "" && r.Why != r.Result {
+			p.Put("<p>%s</p>\n", lineBreaks(strings.Split(r.Why, "\n")))
+		}
+		p.Put("</li>\n")
 	}
+	p.Put("</ol>\n")
+}
+
+func (r Run) describeVersion() string {
+	if r.MusterVersion == "" {
+		return ""
+	}
+
+	return "Muster's version: " + r.MusterVersion + "."
 }

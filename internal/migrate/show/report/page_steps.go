@@ -49,9 +49,9 @@ func (s MigrationStep) tags() page.Markup {
 
 // renderCommands renders the approvals, pauses and aborts recorded at a step, each with its time and author.
 func (m Migration) renderCommands(p *page.Page, s MigrationStep) {
-	for _, r := range m.Commands {
+	for _, r := range m.Requests {
 		if r.Direction == s.Direction && r.Step == s.key() {
-			p.Put("<p class=\"soft\">%s, %s: %s.</p>\n", formatUTCTimeOfDay(r.At), r.By, r.What)
+			p.Put("<p class=\"soft\">%s, %s.</p>\n", formatTime(r.At), r.describe())
 		}
 	}
 }

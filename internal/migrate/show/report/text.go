@@ -14,8 +14,9 @@ import (
 // contains consoles of machines.
 func (m Migration) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s  %s   %s   via %s   %s\n", strings.ToUpper(m.statusText()), m.Cluster, m.FormatTransition("->"), m.Via, humanize.Duration(m.Took))
-	fmt.Fprintf(&b, "%s\n%s   %s\n\nSTEPS\n", strings.Join(m.verdictLines(), "\n"), m.describeNodeReplacements(), m.DescribeProbes())
+	fmt.Fprintf(&b, "%s  %s   %s   via %s   %s   run %s\n", strings.ToUpper(m.statusText()), m.Cluster, m.FormatTransition("->"), m.Via, humanize.Duration(m.Took), m.Run)
+	header := append(m.verdictLines(), m.costLines()...)
+	fmt.Fprintf(&b, "%s\n%s   %s\n\nSTEPS\n", strings.Join(header, "\n"), m.describeNodeReplacements(), m.DescribeProbes())
 	tab := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
 	for _, s := range m.Steps {
 		short := s.describeDurationAndChecks()
@@ -29,10 +30,9 @@ func (m Migration) Text() string {
 	}
 	tab.Flush()
 	m.writeProblems(&b)
-	if lines := m.Workloads.Lines(); len(lines) > 0 {
-		fmt.Fprintf(&b, "\nWORKLOADS\n  %s\n", strings.Join(lines, "\n  "))
-	}
+	m.writeWorkloads(&b)
 	m.writeAccount(&b)
+	m.writeRequests(&b)
 	b.WriteString("\nAVAILABILITY\n")
 	if len(m.Availability) == 0 {
 		b.WriteString("  not measured\n")
@@ -56,12 +56,7 @@ func (m Migration) Text() string {
 		}
 	}
 	fmt.Fprintf(&b, "\njournal: %s, last hash %.12s; plan %.12s\n", m.Journal.describeEntryCount(), m.Journal.Head, m.Plan)
-	if m.Outage != nil {
-		b.WriteString("\nOUTAGE\n")
-		for _, line := range append(m.Outage.Details(), "next: "+m.outageCommand()) {
-			fmt.Fprintf(&b, "  %s\n", line)
-		}
-	}
+	m.writeNext(&b)
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && r != '\n' {
 			return -1
