@@ -98,7 +98,12 @@ func (r Report) MissingKopsNote(findings []Finding) string {
 // auditFlag matches advice to use a flag of muster audit cluster.
 var auditFlag = regexp.MustCompile(`\b(?:pass|audit with) (--(?:context|gossip|hosts|kops-version|kubeconfig))\b`)
 
+// withoutManifest is the advice of an audit that has not read the cloud.
+const withoutManifest = "audit the cluster itself, without -f"
+
 // ReferToAudit returns a text of a report for a command that lacks the flags of muster audit cluster.
 func ReferToAudit(text string) string {
+	text = strings.ReplaceAll(text, withoutManifest, "use muster audit cluster, which reads the cloud")
+
 	return auditFlag.ReplaceAllString(text, "use muster audit cluster with $1")
 }

@@ -105,7 +105,7 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 		}
 	}
 	if in.Cloud == nil {
-		out.Unknown = append(out.Unknown, "the cloud was not read, so it is unknown which nodes run and whether new ones can join; audit the cluster itself, without -f")
+		out.Unknown = append(out.Unknown, "the cloud was not read, so it is unknown which nodes run and whether new ones can join; "+withoutManifest)
 	} else {
 		in.checkCloudReadiness(&out, target)
 	}

@@ -43,7 +43,7 @@ func commandGroups(s console.Streams) []commandGroup {
 			auditcmd.NewAudit(s), plancmd.NewPlan(s), labcmd.NewRehearse(s), migratecmd.NewReconcile(s),
 			reportcmd.NewReport(s), reportcmd.NewJournal(s), migratecmd.NewTerraform(s), migratecmd.NewPatch(s),
 		}},
-		{"Migrate and monitor many clusters", []*cobra.Command{fleetcmd.NewFleet(s), fleetcmd.NewWeb(s)}},
+		{"Migrate and monitor many clusters", []*cobra.Command{fleetcmd.NewFleet(s), fleetcmd.NewWeb(s, migratecmd.CompleteCommands)}},
 		{"Inspect a cluster", []*cobra.Command{
 			auditcmd.NewDescribe(s), auditcmd.NewExplain(s), gossipcmd.NewGossip(s), auditcmd.NewIAM(s), migratecmd.NewProbe(s),
 		}},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -157,10 +158,23 @@ func (m *mover) stop(node string) {
 	m.save()
 }
 
+// release frees the cluster's lock, as a process does that exits.
+func (m *mover) release() {
+	m.estate.must(m.estate.store.Delete(m.t.Context(), runstate.LockKey(strings.Split(m.dir, "/")[0]), store.Any))
+}
+
 // serve serves the estate until stop is called, and returns a tab for it.
 func (e *estate) serve(browser context.Context) (s sheet, stop func()) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	e.must(err)
+	address, stop := e.serveOn(l)
+	s = open(e.t, browser, "")
+	s.url = address
+	s.setScreen(1280, "light", "screen")
+	return s, stop
+}
+
+func (e *estate) serveOn(l net.Listener) (address string, stop func()) {
 	board := web.New(web.Config{
 		Inventory: inventory.Config{Stores: []store.Store{e.store}},
 		Take:      func(context.Context, inventory.Config) ([]inventory.Row, error) { return e.rows, nil },
@@ -170,10 +184,7 @@ func (e *estate) serve(browser context.Context) (s sheet, stop func()) {
 	var serving sync.WaitGroup
 	serving.Go(func() { board.Serve(ctx, l) })
 	e.t.Cleanup(serving.Wait)
-	s = open(e.t, browser, "")
-	s.url = "http://" + l.Addr().String() + board.Path()
-	s.setScreen(1280, "light", "screen")
-	return s, stop
+	return "http://" + l.Addr().String() + board.Path(), stop
 }
 
 // page returns the query of a cluster's page.

@@ -29,7 +29,7 @@ func TestWebFollowsARunAndKeepsTheReadersPlace(t *testing.T) {
 	eval[any](s, `document.querySelector('summary').focus()`)
 	s.do(chromedp.KeyEvent(kb.Enter))
 	run.steps(1).replace("i-0b77")
-	s.wantText("1 of 3 replaced", "replace i-0b77, since", "new old (gossip)", "Node i-0a13 ready", "420", "step 5, remove the temporary gossip record")
+	s.wantText("1 of 3 replaced", "replace i-0b77, begun at", "new old (gossip)", "Node i-0a13 ready", "420", "muster reconcile pause")
 	s.until(`document.activeElement === document.querySelector('summary') && document.activeElement.parentNode.open`)
 
 	s.do(chromedp.Click("#freeze"))
@@ -59,13 +59,13 @@ func TestWebIsWorkedByKeyboardAndScreenReader(t *testing.T) {
 		}
 		return none, nil
 	})
-	for role, want := range map[string]int{"table": 1, "columnheader": 5, "rowheader": 20, "link": 20, "radio": 5, "searchbox": 1, "button": 1} {
+	for role, want := range map[string]int{"table": 1, "columnheader": 5, "rowheader": 20, "link": 23, "radio": 5, "searchbox": 1, "button": 1} {
 		if roles[role] != want {
 			t.Errorf("a screen reader finds %d of %s with a name; want %d", roles[role], role, want)
 		}
 	}
 
-	s.do(chromedp.KeyEvent(kb.Tab + kb.Tab + kb.ArrowRight)) // past the button to the filters: stuck
+	s.do(chromedp.KeyEvent(strings.Repeat(kb.Tab, 5) + kb.ArrowRight)) // past the button and three blockers to the filters: stuck
 	s.until(shownRows + ` === 4 && getComputedStyle(document.activeElement.parentNode).outlineStyle === 'solid'`)
 	s.do(chromedp.KeyEvent(kb.ArrowLeft), func(ctx context.Context, _ *chromedp.Target) (none chromedp.Void, err error) {
 		// KeyEvent would type the character even though the page has taken the key.

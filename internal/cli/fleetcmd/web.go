@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/fleet/web"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -23,11 +24,13 @@ type webOptions struct {
 	selection
 	listen string
 	labs   []string
+
+	completeCommands web.CommandCompleter
 }
 
 // NewWeb returns the command muster web, which shows clusters and their migrations in a browser.
-func NewWeb(s console.Streams) *cobra.Command {
-	var o webOptions
+func NewWeb(s console.Streams, completeCommands web.CommandCompleter) *cobra.Command {
+	o := webOptions{completeCommands: completeCommands}
 	cmd := &cobra.Command{
 		Use:   "web [PATTERN...] --state URL",
 		Short: "Show clusters and their migrations in a browser",
@@ -75,9 +78,13 @@ func (o *webOptions) serve(ctx context.Context, s console.Streams, patterns []st
 
 func (o *webOptions) webServerConfig(ctx context.Context, s console.Streams, patterns []string) (cfg web.Config, err error) {
 	dirs := map[string]string{} // of labs, by the URLs of their stores
-	cfg = web.Config{Take: inventory.Take, Shell: func(url, name string) shell.Target {
+	cfg = web.Config{Take: inventory.Take, CompleteCommands: o.completeCommands, Shell: func(url, name string) shell.Target {
 		return shell.Target{Name: name, State: url, Lab: dirs[url]} // the reader's shell may have another environment
 	}}
+	if !o.noCloud {
+		cfg.RefreshOutage = runner.BackendsOf(ctx).RefreshOutage
+	}
+
 	for _, dir := range o.labs {
 		if dir, err = filepath.Abs(dir); err != nil {
 			return cfg, err

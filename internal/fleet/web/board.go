@@ -9,6 +9,7 @@
 //   - Nothing is written to a state store, and no request waits for one.
 //   - Pages are served only below [Board.Path], since every user of a machine can connect to its loopback address.
 //   - Data that can no longer be read is marked as such, never silently shown as current.
+//   - What a page says about the state of a run, and the commands for it, come from package status.
 //   - Pages are built with package page, which escapes; they load nothing from elsewhere.
 package web
 
@@ -26,6 +27,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
+	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
+	"github.com/muster-dev/muster/internal/migrate/show/status"
 	"github.com/muster-dev/muster/internal/shell"
 	"github.com/muster-dev/muster/internal/timing"
 )
@@ -50,7 +54,15 @@ type Config struct {
 	Labs []store.Store
 	// Shell returns how the commands that pages suggest name a cluster of a store.
 	Shell func(storeURL, name string) shell.Target
+	// CompleteCommands is that of muster status. Default: this machine remembers nothing of a run.
+	CompleteCommands CommandCompleter
+	// RefreshOutage asks the cloud about an outage that no process watches, and returns nil if it has ended. With an error, it returns the
+	// outage as it was. Default: the journal's outage stands.
+	RefreshOutage func(ctx context.Context, st store.Store, name string, outage journal.Outage) (*journal.Outage, error)
 }
+
+// A CommandCompleter adds to the commands of a run what this machine remembers of it, such as the flags with which it resumes.
+type CommandCompleter func(context.Context, runstate.Commands, runstate.Record) (status.Reader, error)
 
 // Board has the latest known state of a fleet, and serves it as pages. [Board.Run] keeps it up to date.
 type Board struct {

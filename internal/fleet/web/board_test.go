@@ -33,6 +33,8 @@ type setup struct {
 	reads       atomic.Int64
 	denied      atomic.Bool
 	ready       atomic.Bool // the audits' results
+
+	refreshOutage atomic.Pointer[func(journal.Outage) (*journal.Outage, error)]
 }
 
 func (s *setup) URL() string { return "s3://state" }
@@ -58,7 +60,7 @@ func (s *setup) Names(ctx context.Context, prefix string) ([]string, error) {
 func play(t *testing.T, clusters int, scenario func(*setup)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &setup{t: t}
-		cfg := Config{Shell: func(_, name string) shell.Target { return shell.Target{Name: name} }, Labs: []store.Store{s}}
+		cfg := Config{Shell: func(_, name string) shell.Target { return shell.Target{Name: name} }, Labs: []store.Store{s}, RefreshOutage: s.outageRefresher}
 		if clusters > 0 {
 			cfg.Inventory.Stores, cfg.Labs = cfg.Labs, nil
 		}
@@ -93,6 +95,16 @@ func (s *setup) ask(method, url, version string) *httptest.ResponseRecorder {
 	return w
 }
 
+// joinWords removes the markup between the words of commands.
+func joinWords(page string) string { return strings.ReplaceAll(page, "</span> <span>", " ") }
+
+func (s *setup) putJSON(key string, v any) {
+	data, err := json.Marshal(v)
+	s.must(err)
+	_, err = s.real.Put(s.t.Context(), key, data, store.Any)
+	s.must(err)
+}
+
 // shows checks what the page of c0 says after two polls.
 func (s *setup) shows(texts ...string) {
 	s.t.Helper()
@@ -100,10 +112,10 @@ func (s *setup) shows(texts ...string) {
 	s.ask("GET", url, "")
 	time.Sleep(2 * pollInterval)
 	_, got, _ := strings.Cut(s.ask("GET", url, "").Body.String(), "<main>")
-	got = strings.ReplaceAll(got, "</span> <span>", " ")
+	got = joinWords(got)
 	for _, text := range texts {
 		if !strings.Contains(got, text) {
-			s.t.Fatalf("no %q in\n%.1500s", text, got)
+			s.t.Fatalf("no %q in\n%.3000s", text, got)
 		}
 	}
 }
@@ -159,11 +171,11 @@ func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 		p := s.begin(roll, removePermissions)
 		p.write(journal.Intent, "1 roll", "", "", nil)
 		p.write(journal.Intent, "1 roll", "a", "", journal.IntentDetail{What: "replace i-a", Group: "nodes", Replaces: 1})
-		s.shows(">running<", "replace i-a, since", "0 of 2 replaced", "<dd>step 2, narrow the role")
+		s.shows(">running<", "replace i-a, begun at", "0 of 2 replaced", "<dd>step 1 (roll), replace workers", "muster reconcile pause c0")
 
 		p.write(journal.Outcome, "1 roll", "a", "done", nil)
 		p.write(journal.Outcome, "1 roll", "", "done", journal.OutcomeDetail{Facts: []plan.Fact{{Subject: "nodes", What: "generations", Value: "new old"}}})
-		s.shows(">waiting for approval<", "Waiting for approval since 00:00 UTC", "Check first", "muster approve --step 2 c0", "1 of 2 replaced", "new old")
+		s.shows(">waiting for approval<", "Waiting for approval since 00:00 UTC", "Check first", "muster approve c0 --step 2", "1 of 2 replaced", "new old")
 
 		s.must(runstate.UpdateControl(s.t.Context(), &s.real, "c0", p.id, func(c *runstate.Control) { c.Paused = &runstate.Request{By: "ops", Why: "lunch"} }))
 		s.shows(">paused<", "by ops: lunch")
@@ -171,7 +183,7 @@ func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 		s.ready.Store(true)
 		p.write(journal.Outcome, "2 narrow", "", "done", nil)
 		p.end("done", "")
-		s.shows(">ready for kOps 1.37<")
+		s.shows(">ready for kOps 1.37<", "Last run", "muster report cluster c0")
 
 		s.begin(roll).end("stopped", "a gate failed")
 		s.shows(">stopped<", "a gate failed")

@@ -69,11 +69,19 @@ function say(kind, text) {
 
 const since = () => heard.toISOString().slice(11, 19);
 
+function sayRestarted() {
+	say('stuck', 'open the new address');
+	if (byId('restarted')) return;
+	const textContent = `muster web has been restarted, and this page is as of ${since()}. Open the address that it has printed.`;
+	byId('troubles').prepend(Object.assign(document.createElement('p'), {id: 'restarted', className: 'notice stuck', textContent}));
+}
+
 async function refresh() {
 	try {
 		const answer = await fetch(location.href, {headers: {'If-None-Match': version}, signal: AbortSignal.timeout(patience)});
 		const html = await answer.text();
 		if (frozen) return;
+		if (answer.status === 404) return sayRestarted(); // a new server has another secret
 		if (answer.ok) show(html);
 		else if (answer.status !== 304) throw new Error(answer.statusText);
 		version = answer.headers.get('ETag');

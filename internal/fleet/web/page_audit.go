@@ -12,37 +12,37 @@ import (
 func (it item) writeAuditSectionHTML(p *page.Page) {
 	p.Put(`<section id="audit"><h2>Audit <span>%s</span></h2>`, formatTime(it.audited))
 	if len(it.Verdict) > 0 {
-		p.Put(`<p>%s</p>`, strings.Join(it.Verdict, " "))
+		p.Put(`<p>%s</p>`, it.id().linkFindings(strings.Join(it.Verdict, " ")))
 	}
 	if len(it.Findings) == 0 {
 		p.Put(`<p class="soft">No findings.</p>`)
 	}
 	sorted := audit.Sort(it.Findings)
-	putFindings(p, "Blockers", sorted.Blockers, true)
-	putFindings(p, "Warnings", sorted.Warnings, true)
+	it.id().putFindings(p, "Blockers", sorted.Blockers, true)
+	it.id().putFindings(p, "Warnings", sorted.Warnings, true)
 	if it.MissingKopsNote != "" {
 		p.Put(`<p class="soft">%s</p>`, it.MissingKopsNote)
 	}
-	putFindings(p, "Findings that the migration removes", sorted.Removed, false)
+	it.id().putFindings(p, "Findings that the migration removes", sorted.Removed, false)
 	if notChecked := slices.Concat(it.NotChecked, it.NotSeen); len(notChecked) > 0 {
 		p.Put(`<h3>Not checked</h3>`)
-		putList(p, notChecked)
+		it.id().putList(p, notChecked)
 	}
 	p.Put(`<h3>Ready for kOps %s: %s</h3>`, it.Readiness.Release, it.ReadyWord())
-	putList(p, slices.Concat(it.Readiness.Blockers, it.Readiness.Unknown, []string{it.Error}))
+	it.id().putList(p, slices.Concat(it.Readiness.Blockers, it.Readiness.Unknown, []string{it.Error}))
 	p.Put(`</section>`)
 }
 
 // putFindings lists findings under a heading, if there are any. Those that need action have a color and a fix.
-func putFindings(p *page.Page, heading string, findings []audit.Finding, needAction bool) {
+func (i id) putFindings(p *page.Page, heading string, findings []audit.Finding, needAction bool) {
 	if len(findings) == 0 {
 		return
 	}
 	p.Put(`<h3>%s</h3><ul class="rows card">`, heading)
 	for _, f := range findings {
-		p.Put(`<li><b>%s %s</b>%s<small><bdi>%s</bdi>: %s</small>`, f.ID, f.Title, severityTag(f, needAction), f.Subject, f.Observed)
+		p.Put(`<li><a href="%s"><b>%s %s</b></a>%s<small><bdi>%s</bdi>: %s</small>`, i.findingHref(f.ID), f.ID, f.Title, severityTag(f, needAction), f.Subject, f.Observed)
 		if needAction && f.Accepted == nil {
-			p.Put(`<small><b>Fix:</b> %s</small>`, audit.ReferToAudit(f.Next))
+			p.Put(`<small><b>Fix:</b> %s</small>`, i.advice(audit.ReferToAudit(f.Next)))
 		}
 		p.Put(`</li>`)
 	}
@@ -62,11 +62,11 @@ func severityTag(f audit.Finding, colored bool) page.Markup {
 }
 
 // putList puts the lines of an audit that are not empty.
-func putList(p *page.Page, lines []string) {
+func (i id) putList(p *page.Page, lines []string) {
 	p.Put(`<ul class="soft">`)
 	for _, l := range lines {
 		if l != "" {
-			p.Put(`<li>%s</li>`, audit.ReferToAudit(l))
+			p.Put(`<li>%s</li>`, i.linkFindings(audit.ReferToAudit(l)))
 		}
 	}
 	p.Put(`</ul>`)

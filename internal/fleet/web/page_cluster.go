@@ -10,10 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/show/page"
-	"github.com/muster-dev/muster/internal/migrate/show/report"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -25,8 +23,13 @@ const (
 
 // clusterPage shows one cluster.
 func (v view) clusterPage(it item, t shell.Target) (html string) {
-	return v.renderPage(it.title()+": "+it.word, it.word+" "+it.detail, func(p *page.Page) {
-		p.Put(`%s<h1>%s</h1><ul class="facts">`, backLink, it.title())
+	title, news := it.title()+": "+it.word, it.word+" "+it.detail
+	if it.kind == urgent {
+		title, news = "Urgent: "+title, it.run.stop.DescribeUrgency()+" "+news
+	}
+
+	return v.renderPage(title, news, func(p *page.Page) {
+		p.Put(`%s<div class="title"><h1>%s</h1> %s</div><ul class="facts">`, backLink, it.title(), it.statusBadge())
 		for _, fact := range slices.Concat([]string{it.dnsModeText(), string(it.Cloud), prefixIfNotEmpty("kOps ", it.KopsVersion), it.Store}, it.labels()) {
 			if fact != "" {
 				p.Put(`<li>%s</li>`, fact)
@@ -63,8 +66,33 @@ func prefixIfNotEmpty(prefix, text string) string {
 	return prefix + text
 }
 
-// putCurrentStatus shows the cluster's status, what comes next, and the command to run.
+// putCurrentStatus shows the account of the cluster's run. If the run is not the latest that is known, the cluster's status comes first.
 func (it item) putCurrentStatus(p *page.Page, t shell.Target) {
+	isRunCurrent := it.readError == "" && (it.isInProgress() || it.kind == migrated)
+
+	p.Put(`<section id="now" class="card %s" aria-label="Now">`, it.kind.class())
+	if isRunCurrent {
+		it.putAccount(p)
+	} else {
+		it.putStanding(p, t)
+	}
+	p.Put(`</section>`)
+
+	if it.run == nil || isRunCurrent {
+		return
+	}
+
+	p.Put(`<section id="last" class="card %s"><h2>Last run`, it.kind.class())
+	if it.readError != "" {
+		p.Put(` <span class="warn">as of %s; the data may be out of date</span>`, formatTime(it.run.state.AsOf))
+	}
+	p.Put(`</h2>`)
+	it.putAccount(p)
+	p.Put(`</section>`)
+}
+
+// putStanding shows what the audit has found or what could not be read, and the command to run.
+func (it item) putStanding(p *page.Page, t shell.Target) {
 	var fine string
 	switch it.kind {
 	case readyToMigrate:
@@ -72,75 +100,16 @@ func (it item) putCurrentStatus(p *page.Page, t shell.Target) {
 	case ready:
 		fine = fmt.Sprintf("You can upgrade to kOps %s now.", kops.FirstReleaseWithoutGossip)
 	}
-	p.Put(`<section id="now" class="card %s" aria-label="Now"><p class="lead">%s <bdi>%s</bdi></p>`, it.kind.class(), it.statusBadge(), cmp.Or(it.detail, fine))
-	lines := [][2]string{{"Migration", describeMigrationCost(it.Cost)}}
-	if r := it.run; it.isInProgress() {
-		r.putSteps(p)
-		lines = r.statusRows()
-	} else if r != nil {
-		lines = [][2]string{{"Last run", r.migration.Summary()}}
+	p.Put(`<p class="lead"><bdi>%s</bdi></p>`, it.id().linkFindings(cmp.Or(it.detail, fine)))
+
+	var rows runstate.Rows
+	if it.Cost != nil && !it.isInProgress() {
+		rows.Add("Migration", describeMigrationCost(it.Cost))
 	}
-	p.Put(`<dl>`)
-	for _, l := range lines {
-		if l[1] != "" {
-			p.Put(`<dt>%s</dt><dd>%s</dd>`, l[0], l[1])
-		}
-	}
-	p.Put(`</dl>`)
 	if it.next != "" {
-		p.Put(`<code><span>muster</span>`)
-		for word := range strings.SplitSeq(shell.Command("%s %s", strings.Fields(it.next), t.Args()).String(), " ") { // lines break between words, not at hyphens
-			p.Put(` <span>%s</span>`, word)
-		}
-		p.Put(`</code>`)
+		rows.AddCommands("Next", shell.Command("muster %s %s", strings.Fields(it.next), t.Args()))
 	}
-	p.Put(`</section>`)
-}
-
-// statusRows returns headings and texts about a run in progress; a text may be empty.
-func (r *run) statusRows() [][2]string {
-	var action, next, approval string
-	if a, ok := r.currentAction(); ok {
-		action = fmt.Sprintf("%s, since %s%s", a.What, a.Began.UTC().Format(time.TimeOnly), prefixIfNotEmpty(": ", report.DescribeResult(a.Result)))
-	}
-	if ahead := r.NotStarted(); r.Begun && len(ahead) > 0 { // otherwise the heading names it
-		next = fmt.Sprintf("step %d, %s", ahead[0].Number, ahead[0].Title)
-	}
-	if s, ok := r.NextUnapproved(); ok && !r.IsAwaitingApproval() {
-		approval = fmt.Sprintf("step %d, %s%s", s.Number, s.Title, runstate.DowntimeNotice(r.problem, s.ID))
-	}
-	var successors string
-	if o := r.migration.Outage; o != nil {
-		successors = strings.Join(o.Details(), "\n")
-	}
-	var approved []string
-	for _, a := range r.Approvals() {
-		approved = append(approved, fmt.Sprintf("step %d %s", a.Step, a.Request))
-	}
-	return slices.Concat(
-		[][2]string{{"State", r.migration.Summary()}, {"Successor", successors}, {"Action", action}, {"Next", next}},
-		r.approvalRows(),
-		[][2]string{
-			{"Replaced", humanize.Count(r.migration.Replacements.Total, "node")}, {"API", r.migration.DescribeProbes()},
-			{"Next approval", approval}, {"Approved", strings.Join(approved, "; ")},
-			{"Last entry", formatTime(r.migration.Ended) + prefixIfNotEmpty(", by ", r.Lock.Owner)},
-		})
-}
-
-// approvalRows returns what an operator needs to know to approve the next step; nothing unless the run waits for that.
-func (r *run) approvalRows() [][2]string {
-	if r.migration.State != journal.StateAwaitingApproval {
-		return nil
-	}
-	var verified []string
-	for _, c := range r.prompt.Verified {
-		verified = append(verified, c.Name)
-	}
-	step := "about " + humanize.Minutes(max(r.prompt.Minutes, 1)) + cmp.Or(runstate.DowntimeNotice(r.problem, r.prompt.ID), ", no API downtime")
-	if r.prompt.NoRollback {
-		step += "; no rollback afterwards"
-	}
-	return [][2]string{{"This step", step}, {"Verified", strings.Join(verified, "\n")}, {"Check first", strings.Join(r.prompt.CheckFirst, "\n")}}
+	it.id().putRows(p, "", rows)
 }
 
 // putGroups draws each group's nodes as replaced, being replaced or not replaced.
@@ -176,6 +145,9 @@ func (r *run) putGroups(p *page.Page) {
 
 func (r *run) writeLatestChecksHTML(p *page.Page) {
 	p.Put(`<section class="card"><h2>Latest checks</h2><ul class="rows">`)
+	if probes := r.migration.DescribeProbes(); probes != "" {
+		p.Put(`<li><span>API: %s</span></li>`, probes)
+	}
 	gates := r.latestGates(maxGates)
 	for _, g := range gates {
 		p.Put(`<li><span>%s</span>%s<small>%s%s</small></li>`, g.Name, page.Tag(string(g.Verdict), string(g.Verdict)), g.At.UTC().Format(time.TimeOnly), prefixIfNotEmpty(" · ", g.Reason))

@@ -38,7 +38,10 @@ func (v view) fleetPage() (html string) {
 	}
 	title := verdict
 	if n := counts[needsAttention]; n > 0 {
-		title = fmt.Sprintf("%d %s; %s", n, needsAttention.labelForCount(n), verdict)
+		title = fmt.Sprintf("%d %s; %s", n, needsAttention.labelForCount(n), title)
+	}
+	if n := counts[urgent]; n > 0 {
+		title = fmt.Sprintf("%d %s; %s", n, urgent, title)
 	}
 	if len(v.items) == 0 {
 		return v.renderPage("No clusters", "No clusters", func(p *page.Page) {
@@ -136,7 +139,11 @@ func (v view) putBlockers(p *page.Page) {
 	commonest := slices.SortedFunc(maps.Keys(clusters), func(a, b string) int { return cmp.Or(clusters[b]-clusters[a], cmp.Compare(a, b)) })
 	p.Put(`<section class="card"><h2>Most common blockers</h2><ol class="obstacles stuck">`)
 	for _, what := range commonest[:min(len(commonest), maxBlockers)] {
-		p.Put(`<li style="--share:%d%%"><span>%s</span><span class="soft">%s</span></li>`, 100*clusters[what]/clusters[commonest[0]], what, humanize.Count(clusters[what], "cluster"))
+		var name any = what
+		if v.live { // a file has no server for the explanation
+			name = id{}.linkFindings(what)
+		}
+		p.Put(`<li style="--share:%d%%"><span>%s</span><span class="soft">%s</span></li>`, 100*clusters[what]/clusters[commonest[0]], name, humanize.Count(clusters[what], "cluster"))
 	}
 	p.Put(`</ol></section>`)
 }
@@ -172,7 +179,7 @@ func (v view) putTable(p *page.Page, severalStores bool) {
 			p.Put(` <small>%s</small>`, it.Store)
 		}
 		p.Put(`</th> <td role="cell">%s</td> <td role="cell">%s <span class="soft">%s</span></td> <td role="cell">%s</td> <td role="cell">`,
-			it.statusBadge(), plan.DNSMode(it.DNSMode), it.KopsVersion, it.detail)
+			it.statusBadge(), plan.DNSMode(it.DNSMode), it.KopsVersion, it.detailCell())
 		if it.isInProgress() {
 			it.run.putSteps(p)
 		} else if it.kind < migrated {
@@ -182,6 +189,20 @@ func (v view) putTable(p *page.Page, severalStores bool) {
 	}
 	p.Put(`</tbody></table><p id="nothing" hidden>No cluster matches.</p>`)
 	p.Put(`<p id="legend" class="soft">Migration: how many nodes the plan replaces, and how long it takes. A ~ marks an estimate that is based on the spec alone.</p>`)
+}
+
+// detailCell returns the cluster's step or blocker, with the urgency of a stop.
+func (it item) detailCell() page.Markup {
+	return page.Fragment(func(p *page.Page) {
+		switch {
+		case it.kind == urgent:
+			p.Put(`<b class="bad">%s</b> <small>%s</small>`, it.run.stop.DescribeUrgency(), it.detail)
+		case it.kind == needsAttention && it.isInProgress() && it.run.stop.Cause != "":
+			p.Put(`%s <small>%s</small>`, it.detail, it.run.stop.DescribeUrgency())
+		default:
+			p.Put(`%s`, it.detail)
+		}
+	})
 }
 
 // labels returns KEY=VALUE for each label, sorted.

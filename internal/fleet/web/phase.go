@@ -1,7 +1,6 @@
 package web
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/fleet/inventory"
@@ -15,7 +14,8 @@ import (
 type kind int
 
 const (
-	needsAttention kind = iota
+	urgent kind = iota // its run has stopped, and the cluster gets worse or stays down until somebody acts
+	needsAttention
 	migrating
 	blocked
 	readyToMigrate
@@ -27,12 +27,12 @@ const (
 
 // String returns the status of a cluster.
 func (k kind) String() string {
-	return [kinds]string{"needs attention", "migrating", inventory.Blocked.String(), inventory.ReadyToMigrate.String(), "unknown", "migrated", inventory.Ready.String()}[k]
+	return [kinds]string{"urgent", "needs attention", "migrating", inventory.Blocked.String(), inventory.ReadyToMigrate.String(), "unknown", "migrated", inventory.Ready.String()}[k]
 }
 
 // class returns the CSS class for clusters of this status.
 func (k kind) class() string {
-	return [kinds]string{"needs-you", "moving", "stuck", "can-go", "unknown", "crossed", "ready"}[k]
+	return [kinds]string{"urgent", "needs-you", "moving", "stuck", "can-go", "unknown", "crossed", "ready"}[k]
 }
 
 // phase is a cluster's status, from its audit and its journal together.
@@ -40,19 +40,21 @@ type phase struct {
 	kind   kind
 	word   string
 	detail string // its current activity, what it waits for, or its blocker
-	next   string // the words of the command to type next, without the cluster
+	next   string // the words of the command to type next, without the cluster; a run's account has its own
 }
 
 // phase returns a cluster's status. failed is why its wave gave up on it, if it did.
 func (m clusterState) phase(failed string) phase {
-	done := m.run != nil && m.run.migration.State == journal.StateDone
+	done := m.run != nil && m.run.state.State == journal.StateDone
 	switch {
+	case m.readError != "" && m.isInProgress() && m.run.stop.Urgent: // nothing shows that it has ended
+		return phase{urgent, inventory.Unreadable.String(), m.readError, "status"}
 	case m.readError != "":
 		return phase{unknown, inventory.Unreadable.String(), m.readError, "status"}
 	case m.isInProgress():
 		return m.run.phase()
 	case done && (m.isAuditOutdated() || m.Status == inventory.Unknown):
-		return phase{migrated, migrated.String(), m.run.migration.FormatTransition("→") + ", " + m.run.migration.Progress, "status"}
+		return phase{migrated, migrated.String(), m.run.migration.FormatTransition("→") + ", " + m.run.state.Progress, ""}
 	case m.Status == inventory.Ready:
 		return phase{kind: ready, word: ready.String()}
 	case failed != "" && !done:
@@ -70,22 +72,18 @@ func (m clusterState) phase(failed string) phase {
 }
 
 // isInProgress reports whether the cluster has a run with something left to do.
-func (m clusterState) isInProgress() bool { return m.run != nil && !m.run.migration.State.Final() }
+func (m clusterState) isInProgress() bool { return m.run != nil && !m.run.state.State.Final() }
 
-// phase returns the dashboard status of an unfinished migration: its label, detail and the command to type next.
+// phase returns the status of a cluster whose run is unfinished.
 func (r *run) phase() phase {
-	state := r.migration.State
-	p := phase{needsAttention, state.String(), r.migration.Detail(), "status"}
-	switch next, _ := r.Next(); {
-	case r.migration.Outage != nil:
-		p.detail, p.next = r.migration.Outage.Headline(), r.migration.OutageVerb()
-	case state.Active():
-		p.kind, p.next = migrating, ""
-	case state == journal.StatePaused:
-		p.next = "reconcile resume"
-	case state == journal.StateAwaitingApproval:
-		p.next = fmt.Sprintf("approve --step %d", next.Number)
+	p := phase{kind: needsAttention, word: r.state.State.String(), detail: r.headline}
+	switch {
+	case r.stop.Urgent:
+		p.kind = urgent
+	case r.state.State.Active() && r.state.Outage == nil:
+		p.kind = migrating
 	}
+
 	return p
 }
 

@@ -37,7 +37,7 @@ func IsLoopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || err == nil && addr.IsLoopback()
 }
 
-// ServeHTTP serves the read-only fleet and cluster pages. It refuses a request whose Host is not a loopback host.
+// ServeHTTP serves the read-only pages of the fleet, its clusters and the findings. It refuses a request whose Host is not a loopback host.
 func (b *Board) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Content-Security-Policy", "frame-ancestors 'none'") // the rest is in the page, which may be a file
@@ -51,7 +51,9 @@ func (b *Board) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		h.Set("Allow", "GET, HEAD")
 		http.Error(w, "muster web is read-only; use muster reconcile to control a run", http.StatusMethodNotAllowed)
-	case subtle.ConstantTimeCompare([]byte(r.URL.Path), []byte(b.path)) != 1:
+	case b.isPath(r.URL.Path + "/"): // the links of pages are relative to the final slash
+		http.Redirect(w, r, (&url.URL{Path: b.path, RawQuery: r.URL.RawQuery}).String(), http.StatusTemporaryRedirect)
+	case !b.isPath(r.URL.Path):
 		http.Error(w, "open the whole address that muster web has printed; it changes at each start", http.StatusNotFound)
 	default:
 		html := b.renderRequestedPage(r.URL.Query())
@@ -61,6 +63,11 @@ func (b *Board) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// isPath reports whether a path is [Board.Path], in a time that tells nothing about the secret.
+func (b *Board) isPath(path string) bool {
+	return subtle.ConstantTimeCompare([]byte(path), []byte(b.path)) == 1
+}
+
 // href returns the address of a cluster's page.
 func (i id) href() string { return "?" + url.Values{"cluster": {i.name}, "state": {i.store}}.Encode() }
 
@@ -68,6 +75,8 @@ func (b *Board) renderRequestedPage(query url.Values) (html string) {
 	v, wanted := b.currentView(), id{query.Get("state"), query.Get("cluster")}
 	at := slices.IndexFunc(v.items, func(it item) bool { return it.id() == wanted })
 	switch {
+	case query.Has("finding"):
+		return v.findingPage(query.Get("finding"), wanted)
 	case v.audited.IsZero():
 		return v.auditProgressPage()
 	case !query.Has("cluster"):

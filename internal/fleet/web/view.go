@@ -49,7 +49,12 @@ func (v *view) addCluster(m clusterState) {
 func (it item) title() string { return cmp.Or(it.Name, it.Store) }
 
 func (it item) statusBadge() page.Markup {
-	return page.Fragment(func(p *page.Page) { p.Put(`<span class="state" data-word="%s">%[1]s</span>`, it.word) })
+	return page.Fragment(func(p *page.Page) {
+		if it.kind == urgent {
+			p.Put(`<span class="state urgent" data-word="%s">%[1]s</span> `, urgent)
+		}
+		p.Put(`<span class="state %s" data-word="%s">%[2]s</span>`, it.kind.class(), it.word)
+	})
 }
 
 // Snapshot returns the fleet's page as a file that loads and runs nothing.
@@ -107,7 +112,7 @@ func (v view) clusterNotFoundPage(wanted id) (html string) {
 
 // putSteps draws a run's steps as a bar, with a label for screen readers.
 func (r *run) putSteps(p *page.Page) {
-	p.Put(`<span class="bar" role="img" aria-label="%s">`, r.migration.Progress)
+	p.Put(`<span class="bar" role="img" aria-label="%s">`, r.state.Progress)
 	for i, s := range r.Pass.Steps {
 		p.Put(`<i class="%s" data-hold="%v" title="%d %s"></i>`, progressClass(i, r.Pass.Done), s.NeedsApproval, s.Number, s.Title)
 	}

@@ -222,6 +222,9 @@ func (s *Store) withRoot(ctx context.Context, do func(*os.Root) error) error {
 		return err
 	}
 	root, err := os.OpenRoot(s.dir)
+	if isNotFound(err) { // it must not pass for an empty store
+		return &store.Error{Where: s.url, What: "the directory no longer exists", Next: "put it back, or give its new path", Err: store.ErrNoStore}
+	}
 	if err != nil {
 		return err
 	}

@@ -163,7 +163,7 @@ func (p ApprovalPrompt) Facts(c Commands) Rows {
 	}
 	rows.AddAdvice("Your edits", p.Account.Reminder(c.Target, p.run)...)
 	rows.Add("Next", next...)
-	rows.AddAdvice("Check first", p.checklist(c)...)
+	rows = append(rows, p.checklistRows(c)...)
 	rows.Add("Rollback", p.rollbackCost)
 	rows.Add("Meanwhile", p.restrictions...)
 	return rows
@@ -177,6 +177,18 @@ func (p ApprovalPrompt) checklist(c Commands) []string {
 		}
 		return line
 	})
+}
+
+// checklistRows returns the checklist, in which only the validation has a command. The other lines may quote the cluster.
+func (p ApprovalPrompt) checklistRows(c Commands) (rows Rows) {
+	rows.Add("Check first", p.checklist(c)...)
+	for i, row := range rows {
+		if strings.HasPrefix(row.Text, validateAdvice) {
+			rows[i].Kind = AdviceRow
+		}
+	}
+
+	return rows
 }
 
 func (p ApprovalPrompt) describeWorkloads() string {
