@@ -120,7 +120,7 @@ func Run(in Input, accepted []Acceptance) Report {
 // dnsChecks are about how nodes find the API.
 var dnsChecks = []func(Input, *Report){
 	reportPlanEffects, checkGossipDeadline, checkMigrationBlockers, checkWorkerPermissions, checkMesh, checkKopsControllerOpenToInternet, checkGossipDependents,
-	checkCoreDNSPlacement, checkProtokubeNodes, checkJoinability, checkReboots, mergeUnknownReleaseFindings,
+	checkProtokubeNodes, checkJoinability, checkReboots, mergeUnknownReleaseFindings,
 }
 
 func (in Input) newReport() Report {

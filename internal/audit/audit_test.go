@@ -226,6 +226,7 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 			in.Inspection.Previews.KeyProblems = []KeyProblem{{Resource: "Keypair/kubernetes-ca"}}
 		}, none},
 		"MU740": {dnsTypeReverted, none},
+		"MU610": {both(gossiping, classicWithLog(&cluster.AccessLog{Bucket: "logs"})), both(gossiping, classicWithLog(nil))},
 		"MU609": {func(in *Input) { in.Spec.API.LoadBalancer.EndsTLS = true }, none},
 		"MU707": {func(in *Input) { in.Spec.Groups[0].Image = "ubuntu/" + focalAMI }, none},
 		"MU708": {func(in *Input) {

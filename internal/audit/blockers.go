@@ -40,7 +40,10 @@ func (f Finding) IsBlocker() bool {
 // IsForTheOperatorToJudge reports whether a finding is about a harm that the upgrade does, and that only the operator can judge. The
 // migration works either way.
 func (f Finding) IsForTheOperatorToJudge() bool {
-	return slices.Contains([]string{keyAccessLost, VolumeOnNode, PodIsLost, DataOnNode, NextPodRefused, harmfulDrift, harmfulOwn, adminPolicyDropped}, f.ID)
+	return slices.Contains([]string{
+		keyAccessLost, VolumeOnNode, PodIsLost, DataOnNode, NextPodRefused, harmfulDrift, harmfulOwn, adminPolicyDropped,
+		coreDNSOnControlPlane, accessLogEnds, volumeInZone,
+	}, f.ID)
 }
 
 // CanBeAccepted reports whether an acceptance lets a migration start despite the finding. It must not put a node at risk, or keep

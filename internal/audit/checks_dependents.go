@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/shell"
@@ -13,37 +14,74 @@ import (
 // The findings about what works today, and depends on something that the migration takes away.
 const (
 	coreDNSOnControlPlane = "MU330"
+	accessLogEnds         = "MU610"
 	VolumeOnNode          = "MU719"
-	mirrorNeedsAssets     = "MU722"
+	MirrorNeedsAssets     = "MU722"
 )
 
-// checkCoreDNSPlacement warns of CoreDNS on the control plane. It answers for the cluster's names from its node's /etc/hosts, which
-// without protokube has only 127.0.0.1 there (v1.36.2:nodeup/pkg/model/etc_hosts.go:38).
+// checkCoreDNSPlacement reports CoreDNS on the control plane. It answers for the cluster's names from its node's /etc/hosts, which
+// without protokube has only 127.0.0.1 there (v1.36.2:nodeup/pkg/model/etc_hosts.go:38). That blocks the migration if pods have a reason to
+// ask for those names.
 func checkCoreDNSPlacement(in Input, r *Report) {
 	field := in.Manifest.Spec.CoreDNSOnControlPlane()
 	if field == "" || in.usesHostedDNS() {
 		return
 	}
+
+	name := kops.APIInternalPrefix + in.Spec.Name
+	users, isIssuer := in.podsThatResolveClusterNames(), in.Manifest.Spec.HasTokenIssuerAt(name)
+
+	var usage string
+	switch {
+	case len(users) > 0:
+		usage = "these pods use the cluster's names: " + strings.Join(users, ", ")
+	case isIssuer:
+		usage = "pods that verify service account tokens use that name, because it is the issuer's"
+	case in.Workloads == nil || in.Workloads.lacksPods():
+		usage = "it is unknown which pods use the name"
+	default:
+		usage = "no pod has the name in its command line or environment"
+	}
+
 	f := r.addFinding(coreDNSOnControlPlane, in.Spec.Name, "%s lets CoreDNS run on the control plane, where without gossip it answers 127.0.0.1 for %s; %s",
-		field, kops.APIInternalPrefix+in.Spec.Name, in.describePodsThatResolveClusterNames())
+		field, name, usage)
 	f.Next += ": " + in.editCluster().String()
+
+	isUsed := len(users) > 0 || isIssuer
+	if !isUsed || in.reachedDNSMode() == cluster.None {
+		f.Blocks = Nothing
+	}
 }
 
-// describePodsThatResolveClusterNames leaves out the pods in the host network, which find the names in their own /etc/hosts.
-func (in Input) describePodsThatResolveClusterNames() string {
-	if in.Workloads == nil || in.Workloads.lacksPods() {
-		return "it is unknown which pods use the name"
+// podsThatResolveClusterNames leaves out the pods in the host network, which find the names in their own /etc/hosts. It also leaves out
+// kOps's Karpenter, whose CLUSTER_ENDPOINT is for the nodes that it launches
+// (v1.36.3:upup/models/cloudup/resources/addons/karpenter.sh/k8s-1.19.yaml.template:3010).
+func (in Input) podsThatResolveClusterNames() (owners []string) {
+	if in.Workloads == nil {
+		return nil
 	}
-	var owners []string
+
 	for _, w := range in.Workloads.Pods {
-		if !w.HostNetwork && len(w.Names) > 0 {
-			owners = append(owners, w.Namespace+"/"+w.Owner)
+		owner := w.Namespace + "/" + w.Owner
+		if !w.HostNetwork && len(w.Names) > 0 && owner != "kube-system/Deployment karpenter" {
+			owners = append(owners, owner)
 		}
 	}
-	if len(owners) == 0 {
-		return "no pod has the name in its command line or environment, but those that verify service account tokens may use it"
+
+	return owners
+}
+
+// checkAccessLog reports the access log of a Classic Load Balancer. kOps would turn it on for the NLB too
+// (v1.36.3:pkg/model/awsmodel/api_loadbalancer.go:298), but that would write no entry for its TCP listeners.
+func checkAccessLog(in Input, r *Report) {
+	if in.usesHostedDNS() || !in.Spec.HasClassicClass() {
+		return
 	}
-	return "these pods use the cluster's names: " + strings.Join(owners, ", ")
+
+	if log := in.Spec.API.LoadBalancer.AccessLog; log != nil {
+		r.addFinding(accessLogEnds, in.Spec.Name, "the Classic Load Balancer writes an access log to the bucket %s, and the NLB that replaces it writes none",
+			humanize.Line(log.Bucket))
+	}
 }
 
 // NodeVolume is a PersistentVolume whose data is on the disks of nodes.
@@ -75,7 +113,7 @@ func (m Manifest) Mirrors() (set []kops.Field) {
 }
 
 // checkMirrors warns that a mirror needs the assets of another kOps. kOps does not fail for an image that is missing
-// (v1.36.2:pkg/assets/builder.go:290), and its first update points the running add-ons at the new ones.
+// (v1.36.2:pkg/assets/builder.go:290), so a run tests the new ones before it updates the add-ons.
 func checkMirrors(in Input, r *Report) {
 	previews := in.Inspection.Previews
 	version := in.MigrationKopsVersion()
@@ -89,7 +127,7 @@ func checkMirrors(in Input, r *Report) {
 	if len(mirrors) == 0 {
 		return
 	}
-	f := r.addFinding(mirrorNeedsAssets, in.Spec.Name, "the images and files of kOps %s have to be in %s before the first update", version, strings.Join(mirrors, " and "))
+	f := r.addFinding(MirrorNeedsAssets, in.Spec.Name, "the images and files of kOps %s have to be in %s before the first update", version, strings.Join(mirrors, " and "))
 	if !in.migrationRelease().Has(kops.Gossip) {
 		f.Next = "that kOps refuses a spec with gossip, so see muster explain MU722 for how to copy them"
 		return

@@ -3,6 +3,7 @@ package audit
 import (
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -86,7 +87,7 @@ func TestWhatCallsKMSOnTheControlPlaneNeedsAPolicyOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestCoreDNSOnTheControlPlaneIsAWarning(t *testing.T) {
+func TestCoreDNSOnTheControlPlaneBlocksUntilItIsKeptOnWorkers(t *testing.T) {
 	const taint = "node-role.kubernetes.io/control-plane"
 	affinity := func(expression string) string {
 		return "kubeDNS: {tolerations: [{operator: Exists}], affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [" + expression + "]}]}}}}"
@@ -103,18 +104,81 @@ func TestCoreDNSOnTheControlPlaneIsAWarning(t *testing.T) {
 		affinity("{key: " + taint + ", operator: DoesNotExist}"):                 false,
 		affinity("{key: node-role.kubernetes.io/node, operator: Exists}"):        false,
 	} {
-		if f, warns := findIn(Report.Warnings, "MU330", withFields(t, fields)); warns != want {
-			t.Errorf("%s: got %q, want a warning: %t", fields, f.Observed, want)
+		if f, blocks := findIn(Report.Blockers, "MU330", withFields(t, fields)); blocks != want {
+			t.Errorf("%s: got %q, want a blocker: %t", fields, f.Observed, want)
 		}
 	}
+}
+
+// stopsStart reports whether a finding keeps a run from starting.
+func stopsStart(in Input, id string, accepted ...Acceptance) bool {
+	return slices.ContainsFunc(CheckUpgrade(in, cluster.None, accepted...).Blockers, func(f Finding) bool { return f.ID == id })
+}
+
+func TestCoreDNSOnTheControlPlaneBlocksOnlyIfPodsAskForTheName(t *testing.T) {
+	const withIRSA = "karpenter: {enabled: true}, serviceAccountIssuerDiscovery: {discoveryStore: 's3://oidc'}"
+	issuer := func(host string) string {
+		return tolerantCoreDNS + ", kubeAPIServer: {serviceAccountIssuer: 'https://" + host + "'}"
+	}
+
 	names := []string{"api.internal." + name}
-	for want, workloads := range map[string]*Workloads{
-		"names: shop/Deployment web": {Pods: []Workload{{Namespace: "shop", Owner: "Deployment web", Names: names}, {Owner: "DaemonSet cni", Names: names, HostNetwork: true}}},
-		"tokens may use it":          {},
-		"which pods use the name":    {Gaps: []cloud.Gap{{What: GapPods}}},
+	addons := []Workload{{Namespace: "kube-system", Owner: "Deployment karpenter", Names: names}, {Owner: "DaemonSet cni", Names: names, HostNetwork: true}}
+	web := Workload{Namespace: "shop", Owner: "Deployment web", Names: names}
+
+	for what, tt := range map[string]struct {
+		fields    string
+		workloads *Workloads
+		blocks    bool
+		ending    string
+	}{
+		"the default issuer":        {tolerantCoreDNS, &Workloads{}, true, "it is the issuer's"},
+		"the same issuer by name":   {issuer(names[0]), &Workloads{}, true, "it is the issuer's"},
+		"another issuer":            {issuer("oidc.example.com"), &Workloads{}, false, "or environment"},
+		"Karpenter":                 {withIRSA, &Workloads{Pods: addons}, false, "or environment"},
+		"a pod that has the name":   {withIRSA, &Workloads{Pods: append(addons, web)}, true, "names: shop/Deployment web"},
+		"pods that were not listed": {withIRSA, &Workloads{Gaps: []cloud.Gap{{What: GapPods}}}, false, "which pods use the name"},
 	} {
-		if f, _ := findIn(Report.Warnings, "MU330", both(withFields(t, tolerantCoreDNS), func(in *Input) { in.Workloads = workloads })); !strings.HasSuffix(f.Observed, want) {
-			t.Errorf("got %q, want it to end in %q", f.Observed, want)
+		in := healthy()
+		both(gossiping, withFields(t, tt.fields))(&in)
+		in.Workloads = tt.workloads
+
+		f, _ := lists.Find(Run(in, nil).Findings, func(f Finding) bool { return f.ID == "MU330" })
+		if stopsStart(in, "MU330") != tt.blocks || !strings.HasSuffix(f.Observed, tt.ending) {
+			t.Errorf("%s: got %q, which blocks %s; want it to end in %q, and a blocker: %t", what, f.Observed, f.Blocks, tt.ending, tt.blocks)
+		}
+	}
+
+	migrated := healthy()
+	withFields(t, tolerantCoreDNS)(&migrated)
+	migrated.Upgrading = true
+	if stopsStart(migrated, "MU330") {
+		t.Error("the upgrade of a cluster that has left gossip is blocked, although it changes no answer")
+	}
+}
+
+func classicWithLog(log *cluster.AccessLog) change {
+	return func(in *Input) {
+		in.Spec.API.LoadBalancer.Class, in.Spec.API.LoadBalancer.AccessLog = cluster.LoadBalancerClassic, log
+	}
+}
+
+func TestAHarmThatOnlyTheOperatorCanJudgeBlocksUntilItIsAccepted(t *testing.T) {
+	volume := func(hasFewNodes bool) change {
+		return withRun(RunInspection{ZonalVolumes: []ZonalVolume{{Claim: "shop/data", Zone: "a", Group: workers, HasFewNodes: hasFewNodes}}})
+	}
+
+	for id, tt := range map[string]struct{ harmful, harmless change }{
+		"MU330": {withFields(t, tolerantCoreDNS), withFields(t, "")},
+		"MU610": {classicWithLog(&cluster.AccessLog{Bucket: "logs"}), classicWithLog(nil)},
+		"MU761": {volume(true), volume(false)},
+	} {
+		in, other := healthy(), healthy()
+		both(gossiping, tt.harmful)(&in)
+		both(gossiping, tt.harmless)(&other)
+
+		accepted := Acceptance{ID: id, Until: in.Now.AddDate(0, 0, 1)}
+		if got := [3]bool{stopsStart(in, id), stopsStart(in, id, accepted), stopsStart(other, id)}; got != [3]bool{true, false, false} {
+			t.Errorf("%s blocks as it is, when accepted, and when fixed: %v; want only the first", id, got)
 		}
 	}
 }

@@ -37,10 +37,13 @@ func savePods(t shell.Target, pods []string) shell.Line {
 // attached in.
 type ZonalVolume struct {
 	Claim, Zone, Group string
-	// HasFewNodes is true if the group has fewer nodes than zones, so that even a balanced group may leave the volume's zone.
+	// HasFewNodes is true if each group of workers in the volume's zone has fewer nodes than zones, so that even balanced groups may all
+	// leave that zone.
 	HasFewNodes bool
 }
 
+// checkZonalVolumes blocks a migration that may leave a zone by chance. Otherwise only a lack of capacity would do that, and the roll looks
+// for a node in the zone before it evicts a pod.
 func checkZonalVolumes(in Input, r *Report) {
 	var likely, unlikely, groups []string
 	for _, v := range in.Inspection.Run.ZonalVolumes {
@@ -58,6 +61,6 @@ func checkZonalVolumes(in Input, r *Report) {
 	f := r.addFinding(volumeInZone, in.Spec.Name, "the volumes of %s are tied to a zone, and %s may launch their nodes' replacements in another",
 		humanize.FirstFew(append(likely, unlikely...), ", "), humanize.FirstFew(groups, ", "))
 	if len(likely) == 0 {
-		f.Severity = Low
+		f.Severity, f.Blocks = Low, Nothing
 	}
 }

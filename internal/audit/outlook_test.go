@@ -47,10 +47,10 @@ func TestFindingsAreResolvedByTheirDNSMode(t *testing.T) {
 	// reached replaces boot configurations, and so resolves what is wrong with them.
 	boots := []string{"MU322", "MU501", "MU502"}
 	beforeRun := []string{
-		mirrorNeedsAssets, groupSetting, probePodsRefused, webhookDeadlocks, webhookIsARisk,
+		MirrorNeedsAssets, groupSetting, probePodsRefused, webhookDeadlocks, webhookIsARisk,
 		budgetBlocksToday, instanceProtected, PodIsLost, volumeInZone, nodeSettingMayBeLost,
 		DataOnNode, NextPodRefused, PodIsAwaited, MoveIsSlow, MoveIsStuck, DownWithNode, instanceSettingMayBeLost, noRoutes,
-		adminPolicyDropped, flagEndsBackups,
+		adminPolicyDropped, flagEndsBackups, accessLogEnds,
 	}
 	seen := map[string]bool{}
 	for id, c := range findingCases(t) {

@@ -10,29 +10,6 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 )
 
-// Severity is how bad a finding is.
-type Severity string
-
-// The severities, worst first.
-const (
-	Critical Severity = "critical" // nodes are lost, or the gossip ports are open to the internet
-	High     Severity = "high"     // an attacker can take over the cluster, or a change will lose nodes
-	Medium   Severity = "medium"
-	Low      Severity = "low"
-	Info     Severity = "info"
-)
-
-// Severities returns all severities, worst first.
-func Severities() []Severity { return []Severity{Critical, High, Medium, Low, Info} }
-
-// AtLeast reports whether s is as severe as t or more. It is false if either is not
-// one of [Severities].
-func (s Severity) AtLeast(t Severity) bool {
-	all := Severities()
-	i, j := slices.Index(all, s), slices.Index(all, t)
-	return i >= 0 && j >= 0 && i <= j
-}
-
 // Rule is a kind of finding. Its ID never changes its meaning.
 type Rule struct {
 	ID       string
@@ -181,7 +158,7 @@ var rules = []Rule{
 	{"MU329", Low, nil, Unresolved, 0, "kube-system has objects left over from gossip",
 		"kOps neither deletes nor updates them, so they keep the addresses of control-plane nodes that no longer exist", kopsRepo + "issues/18240",
 		"check that none of your workloads uses them, and remove them with kubectl"},
-	{coreDNSOnControlPlane, Medium, nil, Unresolved, actBeforeStart, "CoreDNS can run on the control plane",
+	{coreDNSOnControlPlane, Medium, []Stage{ToNone}, Unresolved, actBeforeStart, "CoreDNS can run on the control plane",
 		"CoreDNS answers for api.internal from its node's /etc/hosts, which without gossip has 127.0.0.1 on a control-plane node", kopsRepo + "issues/11199",
 		"have those pods use kubernetes.default.svc, or keep CoreDNS on the workers with spec.kubeDNS.affinity"},
 
@@ -235,6 +212,9 @@ var rules = []Rule{
 	{"MU609", High, newNodesAndMigration, Unresolved, 0, "the load balancer terminates TLS",
 		"with sslCertificate, port 443 serves a certificate that kubelets do not trust, and does not pass on their client certificates", kopsRepo + "blob/v1.36.2/docs/cluster_spec.md",
 		"remove sslCertificate and sslPolicy, update the cluster with its current kOps, and export the kubeconfig again"},
+	{accessLogEnds, Medium, migrationStages, Unresolved, 0, "the API's access log ends",
+		"an NLB logs only the listeners that terminate TLS, which those of the API must not do", "https://docs.aws.amazon.com/elasticloadbalancing/latest/network/enable-access-logs.html",
+		"turn on VPC Flow Logs or the API server's audit log if you need a record of the clients, and accept this finding"},
 
 	{"MU700", High, []Stage{ToNone}, Unresolved, 0, "no safe plan exists",
 		"every order of steps would put nodes at risk", kopsRepo + "issues/18240",
@@ -299,7 +279,7 @@ var rules = []Rule{
 	{"MU721", High, migrationStages, Unresolved, 0, "instances that Muster cannot replace",
 		"every node has to be replaced; a node that still uses gossip loses the API when the control plane is replaced", kopsDocs + "instance_groups/",
 		"move their pods to an instance group with an Auto Scaling group, and remove them for the migration"},
-	{mirrorNeedsAssets, Medium, nil, Unresolved, actBeforeStart, "a mirror needs the assets of the new kOps",
+	{MirrorNeedsAssets, Medium, nil, Unresolved, actBeforeStart, "a mirror needs the assets of the new kOps",
 		"kOps does not check a mirror for images, and its first update points the running add-ons at new ones", kopsDocs + "operations/asset-repository/",
 		"copy them with the kOps that migrates"},
 	{groupSetting, High, migrationStages, Unresolved, 0, "a setting of an Auto Scaling group would stop the run",
@@ -360,9 +340,9 @@ var rules = []Rule{
 	{PodIsLost, High, migrationStages, Unresolved, aboutOneWorkload, "nothing creates a pod again",
 		"a drain deletes a pod without a controller, and no rollback brings it back", "https://kubernetes.io/docs/concepts/workloads/pods/#working-with-pods",
 		"give the pod a controller, or let it be deleted for good with --ignore-pod WORKLOAD"},
-	{volumeInZone, Medium, nil, Unresolved, actBeforeStart | aboutPods, "a volume's zone may get no new node",
+	{volumeInZone, Medium, migrationStages, Unresolved, actBeforeStart | aboutPods, "a volume's zone may get no new node",
 		"a pod stays Pending if no node in the zone of its volume has room for it", "https://kubernetes.io/docs/setup/best-practices/multiple-zones/",
-		"keep room for these pods in each such zone, best with an instance group that has only that zone"},
+		"add an instance group that has only that zone, or give the group as many nodes as it has zones"},
 	{nodeSettingMayBeLost, Medium, nil, Unresolved, actBeforeStart | aboutPods, "new nodes may lack a label or a taint that pods rely on",
 		"a new node gets the labels and taints of its instance group, and not those of the node that it replaces", kopsDocs + "labels/",
 		"put it into the spec of the instance group"},

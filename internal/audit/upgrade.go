@@ -17,6 +17,8 @@ var upgradeChecks = []func(Input, *Report){
 	checkFeatureFlags,
 	checkKMSUsers,
 	checkMirrors,
+	checkCoreDNSPlacement,
+	checkAccessLog,
 	checkKarpenterGroups,
 	checkOtherManagers,
 	reportFailedInspectionReads,

@@ -29,6 +29,17 @@ func (s Spec) CoreDNSOnControlPlane() (field string) {
 	return ""
 }
 
+// HasTokenIssuerAt reports whether the issuer of service account tokens is at the API's internal name, as it is by default
+// (v1.36.3:pkg/model/components/discovery.go:49).
+func (s Spec) HasTokenIssuerAt(internalName string) bool {
+	if issuer := s.Cluster.At("kubeAPIServer", "serviceAccountIssuer").Text(); issuer != "" {
+		return strings.Contains(issuer, "://"+internalName)
+	}
+
+	discovery := s.Cluster.At("serviceAccountIssuerDiscovery")
+	return discovery.At("discoveryStore").Text() == "" && !discovery.At("discoveryService").IsSet()
+}
+
 func toleratesControlPlane(toleration Field) bool {
 	key, effect := toleration.At("key").Text(), toleration.At("effect").Text()
 	exists := toleration.At("operator").Text() == "Exists"

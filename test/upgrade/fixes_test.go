@@ -65,7 +65,7 @@ var notMechanical = map[string]string{
 	"the cause is in the cloud, and has to be found first":    "MU203 MU207 MU314 MU315 MU322 MU501 MU505 MU712 MU717 MU722 MU723 MU725 MU729",
 	"the cause is on a node or in the API, not in the spec":   "MU320 MU321 MU323 MU324 MU325 MU327 MU329 MU503 MU710 MU714 MU715 MU724 MU726 MU727 MU728 MU754 MU760 MU764 MU765 MU766 MU767 MU768",
 	"the cause is an object in the state store, not the spec": "MU716 MU730 MU731 MU732 MU733",
-	"the operator has to decide, or to move workloads first":  "MU326 MU328 MU330 MU603 MU604 MU705 MU708 MU719 MU720 MU721 MU761 MU763 MU776 kopeio",
+	"the operator has to decide, or to move workloads first":  "MU326 MU328 MU330 MU603 MU604 MU610 MU705 MU708 MU719 MU720 MU721 MU761 MU763 MU776 kopeio",
 	"the cause is in the operator's environment":              "MU777",
 	"its fixes are those of the differences between releases": "MU701 MU702",
 	"test/cluster pastes the fixes of edits by hand":          "MU750 MU751 MU752 MU753 MU762 MU770",

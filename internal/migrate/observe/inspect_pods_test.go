@@ -129,7 +129,7 @@ func TestAPodThatNothingCreatesAgainBlocks(t *testing.T) {
 	wantShown(t, l.inspected(t, l), "MU760")
 }
 
-func TestAZonalVolumeIsAWarningIfItsGroupHasOtherZones(t *testing.T) {
+func TestAZonalVolumeIsReportedIfItsGroupHasOtherZones(t *testing.T) {
 	const inZone = `{claimRef: {namespace: shop, name: data}, nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [
 		{key: topology.ebs.csi.aws.com/zone, operator: In, values: [%s]}]}]}}}`
 	for name, tt := range map[string]struct {
@@ -150,6 +150,11 @@ func TestAZonalVolumeIsAWarningIfItsGroupHasOtherZones(t *testing.T) {
 			parse(t, fmt.Sprintf(inZone, tt.volume), &l.persistentVolumes[0].Spec)
 
 			wantShown(t, l.inspected(t, l), "MU761", tt.want...)
+
+			if tt.nodes < len(l.seen.Groups[1].Zones) && tt.want != nil { // the advice is a group for that zone
+				l.seen.Groups = append(l.seen.Groups, cloud.Group{Name: "nodes-a", Role: cluster.RoleNode, Zones: []string{"a"}, Desired: 1})
+				wantShown(t, l.inspected(t, l), "MU761", "low")
+			}
 		})
 	}
 }

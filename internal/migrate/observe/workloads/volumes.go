@@ -19,13 +19,17 @@ type volumeIndex struct {
 	users     map[string][]string
 	ephemeral map[string]bool
 	found     []audit.NodeVolume
-	// multiZone is the result of [groupsThatChooseZones].
+	// multiZone is the result of [groupsThatChooseZones], and keptZones that of [zonesThatKeepAWorker].
 	multiZone map[string]cloud.Group
+	keptZones map[string]bool
 	zonal     []audit.ZonalVolume
 }
 
 func newVolumeIndex(nodes nodesByInstance, groups map[string]cluster.Group, o *cloud.Observation) *volumeIndex {
-	x := &volumeIndex{groups: groups, hosts: map[string]string{}, users: map[string][]string{}, ephemeral: map[string]bool{}, multiZone: groupsThatChooseZones(o)}
+	x := &volumeIndex{
+		groups: groups, hosts: map[string]string{}, users: map[string][]string{}, ephemeral: map[string]bool{},
+		multiZone: groupsThatChooseZones(o), keptZones: zonesThatKeepAWorker(o),
+	}
 	for name := range groups {
 		for _, n := range nodes[name] {
 			x.hosts[n.Name] = n.Name

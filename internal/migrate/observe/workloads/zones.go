@@ -28,6 +28,22 @@ func groupsThatChooseZones(o *cloud.Observation) map[string]cloud.Group {
 	return groups
 }
 
+// zonesThatKeepAWorker returns the zones of the instance groups that have enough workers for all their zones.
+func zonesThatKeepAWorker(o *cloud.Observation) map[string]bool {
+	kept := map[string]bool{}
+	for _, g := range o.Groups {
+		if g.Role != cluster.RoleNode || g.Desired < len(g.Zones) {
+			continue
+		}
+
+		for _, zone := range g.Zones {
+			kept[zone] = true
+		}
+	}
+
+	return kept
+}
+
 // addZonal records a volume that is in use on a node whose replacement may be in a zone that the volume does not allow.
 func (x *volumeIndex) addZonal(pv corev1.PersistentVolume, claim string) {
 	zones := zonesOf(pv)
@@ -38,7 +54,8 @@ func (x *volumeIndex) addZonal(pv corev1.PersistentVolume, claim string) {
 	for _, node := range x.users[claim] {
 		g := x.multiZone[x.groups[node].Name]
 		if slices.ContainsFunc(g.Zones, func(zone string) bool { return !slices.Contains(zones, zone) }) {
-			x.zonal = append(x.zonal, audit.ZonalVolume{Claim: claim, Zone: strings.Join(zones, ", "), Group: g.Name, HasFewNodes: g.Desired < len(g.Zones)})
+			keepsNode := slices.ContainsFunc(zones, func(zone string) bool { return x.keptZones[zone] })
+			x.zonal = append(x.zonal, audit.ZonalVolume{Claim: claim, Zone: strings.Join(zones, ", "), Group: g.Name, HasFewNodes: !keepsNode})
 			return
 		}
 	}
