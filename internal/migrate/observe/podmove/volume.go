@@ -4,16 +4,19 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 )
 
 // A Volume is a PersistentVolume that has had a claim.
 type Volume struct{ Name, Namespace, Claim string }
 
-// Volumes finds the PersistentVolumes whose data is on a node. The zero value has none.
+// Volumes finds the PersistentVolumes whose data is on a node, and the nodes to which a volume can be attached. The zero value has none.
 type Volumes struct {
 	// byHost has the volumes under each value that their affinity requires, and byClaim those that are on the node where they are mounted.
 	byHost, byClaim map[string][]Volume
 	hostnames       map[string]string
+	// affinities has that of each claim's volume, if it has one.
+	affinities map[string]*nodeaffinity.LazyErrorNodeSelector
 }
 
 // Add records a volume.
@@ -23,6 +26,7 @@ func (x *Volumes) Add(pv *corev1.PersistentVolume) {
 	}
 	if x.byHost == nil {
 		x.byHost, x.byClaim = map[string][]Volume{}, map[string][]Volume{}
+		x.affinities = map[string]*nodeaffinity.LazyErrorNodeSelector{}
 	}
 
 	v := Volume{pv.Name, pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name}
@@ -33,6 +37,33 @@ func (x *Volumes) Add(pv *corev1.PersistentVolume) {
 	if isWhereMounted {
 		x.byClaim[v.key()] = append(x.byClaim[v.key()], v)
 	}
+
+	// A released volume still names its former claim, whose name another claim may have now.
+	isReleased := pv.Status.Phase == corev1.VolumeReleased || pv.Status.Phase == corev1.VolumeFailed
+	if affinity := pv.Spec.NodeAffinity; affinity != nil && affinity.Required != nil && !isReleased {
+		x.affinities[v.key()] = nodeaffinity.NewLazyErrorNodeSelector(affinity.Required)
+	}
+}
+
+// ClaimThatExcludes returns a claim of the pod whose volume cannot be attached to a node; empty if all can.
+func (x *Volumes) ClaimThatExcludes(n *corev1.Node, p Pod) string {
+	for _, claim := range p.claims {
+		affinity := x.affinities[p.Workload.Namespace+"/"+claim]
+		if affinity == nil {
+			continue
+		}
+
+		if matches, _ := affinity.Match(n); !matches { // the API server has validated it
+			return claim
+		}
+	}
+
+	return ""
+}
+
+// IsTied reports whether a volume of the pod can be attached only to some nodes.
+func (x *Volumes) IsTied(p Pod) bool {
+	return slices.ContainsFunc(p.claims, func(claim string) bool { return x.affinities[p.Workload.Namespace+"/"+claim] != nil })
 }
 
 // HostsOf says where a volume may have its data. Any of the hosts may be the name or the hostname of a node, or something else such as a

@@ -56,6 +56,8 @@ type Pod struct {
 	// requests are what it needs of a node, and affinity says which nodes suit it.
 	requests room
 	affinity nodeaffinity.RequiredNodeAffinity
+	// tolerations are kept only for a pod with claims.
+	tolerations []corev1.Toleration
 	// startup is how long its probes allow it to take until it is ready.
 	startup time.Duration
 
@@ -95,6 +97,9 @@ func Summarize(p *corev1.Pod) Pod {
 		grace := *cmp.Or(p.DeletionGracePeriodSeconds, new(int64))
 		s.graceEnds = p.DeletionTimestamp.Time
 		s.deleted = s.graceEnds.Add(-time.Duration(grace) * time.Second)
+	}
+	if s.described.HasClaims() {
+		s.tolerations = p.Spec.Tolerations
 	}
 	s.isTrial = p.Labels[health.LabelTrial] != ""
 	s.passedTrial = s.isTrial && nextpod.HasPassed(p)

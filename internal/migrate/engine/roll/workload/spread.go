@@ -69,7 +69,7 @@ func (d *decider) domainsOf(p *observedPod, c corev1.TopologySpreadConstraint, n
 			byValue[value] = &domain{}
 		}
 		in, state := byValue[value], d.seen.nodes[nodes[n].Name]
-		in.isOpen = in.isOpen || state.healthy && !state.cordoned && p.spread.tolerates(&nodes[n])
+		in.isOpen = in.isOpen || state.healthy && !state.cordoned && tolerates(p.spread.tolerations, &nodes[n])
 		in.isDrained = in.isDrained || state.draining
 		byNode[nodes[n].Name] = in
 	}
@@ -87,9 +87,9 @@ func (d *decider) domainsOf(p *observedPod, c corev1.TopologySpreadConstraint, n
 	return all
 }
 
-func (s *spread) tolerates(n *corev1.Node) bool {
+func tolerates(tolerations []corev1.Toleration, n *corev1.Node) bool {
 	keepsPodsOff := func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }
-	_, isUntolerated := schedulingcorev1.FindMatchingUntoleratedTaint(klog.Background(), n.Spec.Taints, s.tolerations, keepsPodsOff, true)
+	_, isUntolerated := schedulingcorev1.FindMatchingUntoleratedTaint(klog.Background(), n.Spec.Taints, tolerations, keepsPodsOff, true)
 
 	return !isUntolerated
 }

@@ -158,6 +158,10 @@ func (d *decider) evict(t *turn, m *move, p *observedPod, j judgement) {
 		d.pause(t.entry, m, "its node has yet to be cordoned")
 		return
 	}
+	if w, awaits := d.awaitsNodeForVolumes(p); awaits {
+		d.hold(t.entry, m, w)
+		return
+	}
 	if t.hasDisplacedPods && d.now.Sub(m.Entered) < maxNodeWait {
 		d.hold(t.entry, m, wait{reason: "its pods from an interrupted worker are starting first", causedElsewhere: true})
 		return

@@ -338,9 +338,12 @@ func (w *world) setStatus(p *corev1.Pod, trait, value string) bool {
 	return true
 }
 
-// addVolume adds a local PersistentVolume with a claim of the same name.
-func (w *world) addVolume(name, node string) {
-	onNode := corev1.NodeSelectorRequirement{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{node}}
+// addVolume adds a PersistentVolume on a node or in a zone, with a claim of the same name.
+func (w *world) addVolume(name, place string) {
+	onNode := corev1.NodeSelectorRequirement{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{place}}
+	if zone, isZone := strings.CutPrefix(place, "zone="); isZone {
+		onNode.Key, onNode.Values = corev1.LabelTopologyZone, []string{zone}
+	}
 	affinity := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{onNode}}}}
 
 	w.volumes.Add(&corev1.PersistentVolume{Name: name, Spec: corev1.PersistentVolumeSpec{
