@@ -94,6 +94,7 @@ func New(c Config) (*Executor, error) {
 		endpoints: endpointcheck.New(env, func(ctx context.Context) ([]netip.Addr, error) { return floatingip.Addresses(ctx, env) }),
 	}
 	if c.Terraform != nil {
+		c.Terraform.Accepts = c.AcceptsLoss
 		e.terraform = terraformexec.New(env, c.Terraform)
 	}
 

@@ -40,6 +40,8 @@ type Update struct {
 	Kops *kopsbin.Kops
 	// Rollback means that it is a part of a rollback, which nothing may hold up while the API is down.
 	Rollback bool
+	// Accepts reports whether the operator has accepted a finding. Only [Update.PrepareForTerraform] asks. Default: none is accepted.
+	Accepts func(findingID, subject string) bool
 }
 
 // Args returns the arguments of kops.

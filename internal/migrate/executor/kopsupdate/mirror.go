@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/bootprobe"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 )
 
 var imageLine = regexp.MustCompile(`^[ -]*image: *"?([^\s"]+)`)
@@ -35,4 +36,30 @@ func (p Previewed) pullNewImages(ctx context.Context, logf func(string)) error {
 		return fmt.Errorf("nothing was updated, because %w; copy the images of kOps %s to the registry: %s", err, p.Kops.Version, audit.CopyAssets(p.Env.ShellWith(p.Kops)))
 	}
 	return nil
+}
+
+// checkMirror is [Previewed.pullNewImages] for a step that Terraform applies. unknown is why the step has no preview; usually empty. Such a
+// run may lack the access for the test, so the operator can accept the finding instead.
+func (p Previewed) checkMirror(ctx context.Context, unknown string, logf func(string)) error {
+	if p.Rollback || p.Accepts != nil && p.Accepts(audit.MirrorNeedsAssets, p.Env.Problem.Cluster) {
+		return nil
+	}
+
+	const orAccept = "if the registry has all images, accept " + audit.MirrorNeedsAssets + " with --accept; see: muster explain " + audit.MirrorNeedsAssets
+	if unknown == "" {
+		if err := p.pullNewImages(ctx, logf); err != nil {
+			return fmt.Errorf("%w\n%s", err, orAccept)
+		}
+		return nil
+	}
+
+	stored, err := observe.ReadStore(ctx, p.Env.Store, p.Env.Problem.Cluster)
+	if err != nil {
+		return err
+	}
+	if stored.Features.Spec.Cluster.At("assets", "containerRegistry").Text() == "" {
+		return nil
+	}
+
+	return fmt.Errorf("nothing was updated, because it is unknown whether spec.assets.containerRegistry has the new images of the add-ons: %s\n%s", unknown, orAccept)
 }

@@ -147,26 +147,40 @@ func (p Previewed) withoutKeptEdits(ctx context.Context, changes []drift.Change)
 	return slices.DeleteFunc(changes, isKept), err
 }
 
-// SaveEdits saves the objects whose edits the update would undo, for a step in which Terraform applies the add-ons. Such a run needs
-// neither the API nor the permissions for kOps's preview, so it goes on without them, and with the copies from its start.
-func (u Update) SaveEdits(ctx context.Context, logf func(string)) error {
-	const unchecked = "not checked: whether this step undoes an edit of an add-on that was made during the run: "
+// PrepareForTerraform comes before a step in which Terraform applies the add-ons. It tests their images in a mirror, and saves the objects
+// whose edits the step would undo. Such a run needs neither the API nor the permissions for kOps's preview, so it goes on without them, and
+// with the copies from its start.
+func (u Update) PrepareForTerraform(ctx context.Context, logf func(string)) error {
+	p, unknown := u.previewIfPossible(ctx, logf)
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := p.checkMirror(ctx, unknown, logf); err != nil {
+		return err
+	}
+
+	if unknown != "" {
+		logf("not checked: whether this step undoes an edit of an add-on that was made during the run: " + unknown)
+		return nil
+	}
+	return p.saveEdits(ctx, nil)
+}
+
+// previewIfPossible returns the preview of the update, or else why there is none.
+func (u Update) previewIfPossible(ctx context.Context, logf func(string)) (_ Previewed, unknown string) {
 	switch {
 	case u.Env.Kube == nil, u.Env.IsAPIDown(ctx):
-		logf(unchecked + "Muster cannot reach the API")
-		return nil
+		return Previewed{Update: u}, "Muster cannot reach the API"
 	case u.Kops == nil:
-		logf(unchecked + "Muster lacks the kOps that generates the files")
-		return nil
+		return Previewed{Update: u}, "Muster lacks the kOps that generates the files"
 	}
 
 	u.Downgrade = u.Rollback
 	p, err := u.Preview(ctx, preview.Edits{}, logf)
 	if err != nil {
-		logf(unchecked + humanize.Line(cause(err).Error()))
-		return ctx.Err()
+		return p, humanize.Line(cause(err).Error())
 	}
-	return p.saveEdits(ctx, nil)
+	return p, ""
 }
 
 // cause returns why a review has failed, without the advice of [explainFailedReview].

@@ -24,7 +24,7 @@ func (c Cluster) prepare(ctx context.Context, s plan.Planned, logf func(string))
 	if err := c.guardEtcd(ctx, s, logf); err != nil {
 		return err
 	}
-	if err := c.saveEdits(ctx, s, logf); err != nil {
+	if err := c.prepareAddons(ctx, s, logf); err != nil {
 		return err
 	}
 	if s.ID.Replaces() == cluster.RoleControlPlane {
@@ -42,17 +42,17 @@ func (c Cluster) prepare(ctx context.Context, s plan.Planned, logf func(string))
 	return c.AwaitAddons(ctx, s, logf)
 }
 
-// saveEdits saves the objects in the cluster whose edits a step would undo.
-func (c Cluster) saveEdits(ctx context.Context, s plan.Planned, logf func(string)) error {
+// prepareAddons tests the images of the add-ons that a step would apply, and saves the objects whose edits it would undo.
+func (c Cluster) prepareAddons(ctx context.Context, s plan.Planned, logf func(string)) error {
 	if !terraform.MayApplyAddons(c.Steps, s.ID) {
 		return nil
 	}
 
-	u := kopsupdate.Update{Env: c.Env, Kops: c.Migrating}
+	u := kopsupdate.Update{Env: c.Env, Kops: c.Migrating, Accepts: c.Accepts}
 	if s.ID.Restores() != "" {
 		u.Kops, u.Rollback = c.Previous, true
 	}
-	return u.SaveEdits(ctx, logf)
+	return u.PrepareForTerraform(ctx, logf)
 }
 
 // markEtcd stores which data etcd has before the operator replaces the control plane, unless some is lost already. Such a run needs no

@@ -54,7 +54,7 @@ func (a *Applier) apply(ctx context.Context, s plan.Planned, log func(string)) e
 	if err := a.env.Etcd().CheckUpdate(ctx); err != nil {
 		return err
 	}
-	if err := a.saveEdits(ctx, s, log); err != nil {
+	if err := a.prepareAddons(ctx, s, log); err != nil {
 		return err
 	}
 	if err := a.recordAllowed(ctx, changed); err != nil {
@@ -65,13 +65,13 @@ func (a *Applier) apply(ctx context.Context, s plan.Planned, log func(string)) e
 	return a.env.GuardKeys(ctx, log, func() error { return reconcile.RunUpdate(ctx, applySaved) })
 }
 
-// saveEdits saves the objects in the cluster whose edits a step would undo.
-func (a *Applier) saveEdits(ctx context.Context, s plan.Planned, log func(string)) error {
+// prepareAddons tests the images of the add-ons that a step would apply, and saves the objects whose edits it would undo.
+func (a *Applier) prepareAddons(ctx context.Context, s plan.Planned, log func(string)) error {
 	if !terraform.MayApplyAddons(a.config.Plan, s.ID) {
 		return nil
 	}
 	k, _, _ := a.generator(s)
-	return kopsupdate.Update{Env: a.env, Kops: k, Rollback: s.ID.Restores() != ""}.SaveEdits(ctx, log)
+	return kopsupdate.Update{Env: a.env, Kops: k, Rollback: s.ID.Restores() != "", Accepts: a.config.Accepts}.PrepareForTerraform(ctx, log)
 }
 
 // recordAllowed adds those of some changed addresses to the run's account that the operator has allowed.

@@ -21,6 +21,8 @@ type Config struct {
 	Module string
 	// Allow has the addresses whose change the operator accepts although it is not part of a step. Default none.
 	Allow []string
+	// Accepts reports whether the operator has accepted a finding. Default: none is accepted.
+	Accepts func(findingID, subject string) bool
 	// Plan has the IDs of the plan's steps, in order.
 	Plan []plan.StepID
 	// TargetGroups changes what Terraform cannot change alone.
