@@ -50,6 +50,9 @@ func startDenyingAWS(t *testing.T, aws string, denies func(call string) bool) *d
 		if m := action.FindSubmatch(body); m != nil {
 			call = string(m[1])
 		}
+		if bytes.Contains(body, []byte("DryRun=true")) {
+			call += " as a dry run"
+		}
 		if _, target, ok := strings.Cut(r.Header.Get("X-Amz-Target"), "."); ok { // the JSON protocol of EventBridge and SQS
 			call = target
 		}

@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -31,13 +32,17 @@ const (
 	OnlyReports Way = "only reports"
 	// ToGossip is a plan that returns a migrated cluster to gossip.
 	ToGossip Way = "to gossip"
+	// NoUpdateLeft is a migration none of whose remaining steps gives the launch templates a new version.
+	NoUpdateLeft Way = "no update left"
+	// DryRun is a command that only shows what the run would do.
+	DryRun Way = "dry run"
 )
 
 // A Check can refuse a run before it takes the lock.
 type Check struct {
 	Name string
 	run  func(*Runner, context.Context) error
-	// Except has the ways to which the check does not apply, each with the reason. It applies to all others, and to their dry runs.
+	// Except has the ways to which the check does not apply, each with the reason. It applies to all others.
 	Except map[Way]string
 }
 
@@ -48,6 +53,7 @@ const (
 	mustEnd        = "a blocker may be the run's own doing, and every run must be able to end; each update is checked before it is applied"
 	usesOldKops    = "the cluster is updated with the previous kOps"
 	usesNewKops    = "no launch template is restored"
+	ownCredentials = "Terraform's provider may have other credentials"
 )
 
 var (
@@ -68,6 +74,11 @@ var Checks = []Check{
 	}},
 	{"kOps keeps the cluster's credentials", (*Runner).checkCredentials, map[Way]string{
 		Abort: onlyCleansUp, OnlyReports: changesNothing, PrintedCommands: "the operator runs kOps, perhaps in another shell",
+	}},
+	{"kOps may change the launch templates", (*Runner).checkTemplateWrites, map[Way]string{
+		Rollback: "a rollback does all that it can", Abort: onlyCleansUp, OnlyReports: changesNothing, DryRun: "it needs only read-only credentials",
+		WithTerraform: ownCredentials, PrintedCommands: ownCredentials, Recovery: "nothing may delay the return of the API",
+		NoUpdateLeft: "the run does not need those permissions any more",
 	}},
 	{"the named binaries work", (*Runner).findKops, map[Way]string{PrintedCommands: "they may be on the machine that runs the commands"}},
 	{"the executor accepts its options", (*Runner).chooseExecutor, nil},
@@ -104,6 +115,9 @@ func (r *Runner) traitsOfRun() map[Way]bool {
 		Recovery:    r.config.APIDown,
 		OnlyReports: q.endsImmediately() && !q.DryRun,
 		ToGossip:    p.To == cluster.Gossip,
+		DryRun:      q.DryRun,
+
+		NoUpdateLeft: forward && !slices.ContainsFunc(q.stepsLeft(), func(s plan.Planned) bool { return s.ID.Updates() != "" }),
 	}
 }
 

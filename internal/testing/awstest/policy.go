@@ -81,6 +81,12 @@ func (p *PolicyChecker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	// Muster's policy is an addition to that of kOps, whose permission this tests.
+	if action == "ec2:CreateLaunchTemplateVersion" && form.Get("DryRun") == "true" {
+		p.next.ServeHTTP(w, r)
+		return
+	}
+
 	call := iamtest.Call{Action: action, Resource: "*", Context: map[string]string{}}
 	if action == optionalAction && p.denies(w, call) {
 		return

@@ -52,6 +52,10 @@ func TestEveryChangeAllowsForEventualConsistency(t *testing.T) {
 
 	made := map[string]bool{}
 	for _, function := range parseFunctions(t) {
+		if function.Name.Name == "DeniedTemplateWrites" { // whose own test shows that it makes only dry runs
+			continue
+		}
+
 		methods, throughChange, awaits := changesOf(function)
 		for _, method := range methods {
 			made[method] = true
