@@ -48,6 +48,7 @@ func (c *testCluster) startNodes() {
 	ctx, cancel := context.WithTimeout(c.Context(), time.Minute)
 	defer cancel()
 	c.must(booter.Settled(ctx))
+	c.must(booter.KeepBackupsRecent(ctx))
 }
 
 // nodes is the account as its machines see it, for a [kopstest.Booter]. Instances have the names of their Nodes.

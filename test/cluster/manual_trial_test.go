@@ -208,6 +208,7 @@ func (s *setup) createCopy(printed string) {
 	s.must(err)
 	s.kube = apitest.Start(s.T, s.name, kopstest.ClusterCA(s, s.store, s.name))
 	s.startNodes()
+	s.deleteBackups()
 	s.reportControlPlaneAddresses()
 	exported, err := clientcmd.LoadFromFile(kubeconfig)
 	s.must(err)

@@ -127,6 +127,7 @@ func TestMigrateInAPipeline(t *testing.T) {
 
 func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	s := newMigrateSetup(t, "gossip-1.35")
+	s.deleteBackups()
 	before := instances(s.observe().Cloud)
 	for _, answer := range []string{ptytest.CtrlD, "no\n"} {
 		term := s.inTerminal("migrate")

@@ -68,7 +68,6 @@ func TestAnOperatorWithSSOMigratesAndRollsBackInOneCommand(t *testing.T) {
 	laptop.logIn(t, term.Expect(`^ +aws `))
 
 	term.Answer(`^Replace the control plane\?`, "yes")
-	term.Answer(`^Replace the control plane without a backup\?`, "yes")
 
 	// The third time, the only control-plane node is handing over.
 	term.Expect(`^ +terminating i-.* and its successor`)

@@ -18,6 +18,7 @@ func (s *setup) runDNSAndBackups() {
 		s.Fatal(err)
 	}
 
+	s.deleteBackups()
 	addInterval := func(spec []byte) ([]byte, error) {
 		const retention = "      backupRetentionDays:"
 		return bytes.ReplaceAll(spec, []byte(retention), []byte("      backupInterval: 5s\n"+retention)), nil

@@ -113,6 +113,17 @@ func (s *setup) startNodes() {
 	if err := s.booter.Settled(settling); err != nil {
 		s.Fatal(err)
 	}
+	if err := s.booter.KeepBackupsRecent(s.Context()); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// deleteBackups leaves etcd without a backup.
+func (s *setup) deleteBackups() {
+	s.Helper()
+	if err := s.booter.DeleteStandingBackups(s.Context()); err != nil {
+		s.Fatal(err)
+	}
 }
 
 // environ sets the environment of the operator's shell.

@@ -3,6 +3,7 @@ package kopstest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"path"
 	"slices"
 	"strings"
@@ -15,6 +16,38 @@ import (
 
 // BreakBackups keeps the etcd-manager of some control-plane instances from taking backups, as if its etcd could not be reached.
 func (b *Booter) BreakBackups(on func(instance string) bool) { b.backupsFail.Store(&on) }
+
+// standingBackup ends the name of the backup that [Booter.KeepBackupsRecent] writes. The booter takes no backups for its sake.
+const standingBackup = "-standing/_etcd_backup.meta"
+
+// KeepBackupsRecent spares a test with the real clock the wait for etcd-manager's interval. It gives each etcd cluster one backup of
+// tomorrow, which counts as recent and as one of each new control plane.
+func (b *Booter) KeepBackupsRecent(ctx context.Context) error {
+	seen, err := observe.ReadStore(ctx, b.Store, b.Cluster)
+	if err != nil {
+		return err
+	}
+
+	tomorrow := time.Now().Add(24 * time.Hour).UTC().Format(time.RFC3339)
+	for _, etcd := range seen.Features.Spec.Cluster.At("etcdClusters").Items() {
+		key := path.Join(b.Cluster, "backups/etcd", etcd.At("name").Text(), tomorrow+standingBackup)
+		if _, err := b.Store.Put(ctx, key, []byte("{}"), store.Any); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// DeleteStandingBackups undoes [Booter.KeepBackupsRecent].
+func (b *Booter) DeleteStandingBackups(ctx context.Context) error {
+	keys, err := b.Store.List(ctx, path.Join(b.Cluster, "backups/etcd"))
+	for _, key := range keys {
+		if strings.HasSuffix(key, standingBackup) {
+			err = errors.Join(err, b.Store.Delete(ctx, key, store.Any))
+		}
+	}
+	return err
+}
 
 // takeBackups plays etcd-manager's leader, which is the member with the lowest name. It asks any healthy member for a backup when it first
 // leads, and then once in each interval (kubernetes-sigs/etcd-manager v3.0.20260707:pkg/controller/controller.go:569).

@@ -1,5 +1,6 @@
-// Package backupcheck waits until a new control plane has backed up each etcd cluster that the old one did. etcd-manager can stop taking
-// backups while etcd serves and the cluster validates (https://github.com/kubernetes/kops/pull/19170).
+// Package backupcheck requires a backup of etcd before the control plane is replaced, and waits until the new one has backed up each etcd
+// cluster that the old one did. etcd-manager can stop taking backups while etcd serves and the cluster validates
+// (https://github.com/kubernetes/kops/pull/19170).
 //
 // The leader of etcd-manager is the member with the lowest name. It asks for a backup as soon as it leads for the first time, and then once
 // in each interval. Any healthy member may take it, also an old one, and the backup does not say which has
@@ -18,7 +19,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/shell"
 )
 
 const (
@@ -154,8 +154,7 @@ func (c Checker) isAccepted() bool {
 // explain returns the error for a backup that is overdue, with the ways on.
 func (c Checker) explain(v verdict) error {
 	logs := c.Env.Shell.Kubectl("-n kube-system logs -l k8s-app=etcd-manager-%s --prefix --tail=200", v.etcd)
-	return fmt.Errorf("%s\nto find out why, run: %s\nthen continue or roll back; to go on without a backup, accept %s with --accept; see: %s",
-		v.text, logs, findingID, shell.Command("muster explain %s", findingID))
+	return fmt.Errorf("%s\nto find out why, run: %s\n%s", v.text, logs, waysOn())
 }
 
 func firstIn(verdicts []verdict, s state) (verdict, bool) {

@@ -105,6 +105,7 @@ func (s *setup) release(f plan.File) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	s.answerAboutBackups(f)
 }
 
 // ids are the steps of a plan.

@@ -97,6 +97,11 @@ var runnerFaults = map[string]struct {
 		}
 		return c.overwrite(store.Paths(c.name).EtcdManifest("main", "control-plane-a"), "spec: {containers: [{env: [{name: S3_ACCESS_KEY_ID, value: theirs}]}]}")
 	}},
+	"kOps may change the launch templates": {
+		"lack ec2:CreateLaunchTemplateVersion",
+		[]runner.Way{runner.Rollback, runner.Abort, runner.WithTerraform, runner.PrintedCommands, runner.NoUpdateLeft},
+		denyTemplateWrites,
+	},
 	"the named binaries work": {"--kops-before: ", []runner.Way{runner.PrintedCommands}, func(c *command) func() {
 		c.options.KopsBefore = "truncated"
 		return nil
@@ -168,7 +173,7 @@ func TestEachCheckAppliesToEachWayIntoARun(t *testing.T) {
 			c.tryEachFault(journal.Forward, runner.Start, executor)
 			c.until(journal.Forward, plan.StepRollControlPlane)
 			c.release(c.file)
-			c.tryEachFault(journal.Forward, runner.Resume, executor)
+			c.tryEachFault(journal.Forward, runner.Resume, executor, runner.NoUpdateLeft)
 			c.tryEachFault(journal.Back, runner.Rollback, executor)
 			c.tryEachFault(journal.Abort, runner.Abort, executor)
 		})
@@ -185,12 +190,14 @@ func (c *command) tryEachFault(d journal.Direction, ways ...runner.Way) {
 			c.t.Fatalf("the check %q has no fault", check.Name)
 		}
 		passes := slices.ContainsFunc(ways, func(w runner.Way) bool { return slices.Contains(fault.passes, w) })
-		if hasReason := check.Except[ways[0]]+check.Except[ways[1]] != ""; hasReason != passes {
+		hasReason := slices.ContainsFunc(ways, func(w runner.Way) bool { return check.Except[w] != "" })
+		if hasReason != passes {
 			c.t.Errorf("%v: the check %q has a reason not to apply: %t; want %t", ways, check.Name, hasReason, passes)
 		}
 		faulty := *c
 		undo := fault.cause(&faulty)
 		for _, faulty.dryRun = range []bool{false, true} {
+			passes := passes || faulty.dryRun && check.Except[runner.DryRun] != ""
 			if got := faulty.refusals(d); strings.Contains(got, fault.refusal) == passes {
 				c.t.Errorf("%v, dry run %t: the check %q should let the run pass: %t; got %q", ways, faulty.dryRun, check.Name, passes, got)
 			}

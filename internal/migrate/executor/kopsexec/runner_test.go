@@ -129,6 +129,7 @@ func (c *command) once(d journal.Direction, approve bool) (reconcile.Result, err
 	consent := r.Consent()
 	if approve {
 		consent.Approval = &runstate.Request{By: "test"}
+		c.answerAboutBackups(c.file)
 	}
 	return r.Run(c.t.Context(), consent, nil, c.progress)
 }

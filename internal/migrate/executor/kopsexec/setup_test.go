@@ -50,6 +50,8 @@ type setup struct {
 	poll       time.Duration // of executors; 0 means 250 ms
 	// hasApps is true if workloads run, whose plans have the default soak. The pods of other setups only stand still.
 	hasApps bool
+	// approvesByScript is true if nobody is asked about a missing backup of etcd.
+	approvesByScript bool
 }
 
 // cloudOperator changes a cloud.
@@ -182,6 +184,7 @@ func (s *setup) run(f plan.File, e *kopsexec.Executor) (reconcile.Result, *trace
 		if err != nil {
 			s.t.Fatal(err)
 		}
+		s.answerAboutBackups(f)
 		if _, released, err := runstate.ApproveNext(ctx, s.store, st, runstate.Request{By: "test"}); err != nil || !released {
 			s.t.Fatalf("release the hold: %v %v", released, err)
 		}

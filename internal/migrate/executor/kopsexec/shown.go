@@ -38,6 +38,9 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 	if err := e.env.CheckEtcdKeptItsData(ctx, s); err != nil {
 		return err
 	}
+	if err := e.backups.RequireBeforeReplacement(ctx, s, logf); err != nil {
+		return err
+	}
 	if err := e.backups.RequireBeforeCleanup(ctx, s, logf); err != nil {
 		return err
 	}

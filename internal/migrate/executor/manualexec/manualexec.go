@@ -113,7 +113,7 @@ func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) []string 
 	return e.cfg.Advise(ctx, s)
 }
 
-// PrepareStep fails if a keyset has changed, if etcd has lost data or has no new backup, or if a webhook would keep a new control-plane
+// PrepareStep fails if a keyset has changed, if etcd has lost data or lacks a backup, or if a webhook would keep a new control-plane
 // node from working.
 func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(string)) error {
 	if e.cfg.Env == nil {
@@ -123,6 +123,9 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 		return err
 	}
 	if err := e.cfg.Env.CheckEtcdKeptItsData(ctx, s); err != nil {
+		return err
+	}
+	if err := e.backups().RequireBeforeReplacement(ctx, s, logf); err != nil {
 		return err
 	}
 	if err := e.backups().RequireBeforeCleanup(ctx, s, logf); err != nil {

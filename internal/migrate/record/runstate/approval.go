@@ -49,6 +49,19 @@ func (c *Control) Approve(pass int, s plan.Planned, w Request) {
 // Withdraw removes the approval of a step in the given pass: one migration, rollback or abort within the run.
 func (c *Control) Withdraw(pass int, s plan.Planned) {
 	c.Approvals = slices.DeleteFunc(c.Approvals, matchesStep(pass, s))
+	c.WithoutBackup = slices.DeleteFunc(c.WithoutBackup, matchesStep(pass, s))
+}
+
+// AllowWithoutBackup records that an operator lets a step replace the control plane although etcd has no usable backup.
+func (c *Control) AllowWithoutBackup(pass int, s plan.Planned, w Request) {
+	if !slices.ContainsFunc(c.WithoutBackup, matchesStep(pass, s)) {
+		c.WithoutBackup = append(c.WithoutBackup, StoredApproval{Pass: pass, Step: journal.StepKey(s), Request: w})
+	}
+}
+
+// AllowsWithoutBackup reports whether [Control.AllowWithoutBackup] was called for a step of the current pass.
+func (s Status) AllowsWithoutBackup(step plan.Planned) bool {
+	return slices.ContainsFunc(s.Control.WithoutBackup, matchesStep(s.Pass.Number, step))
 }
 
 // matchesStep returns a test for the approval of step s in the migration, rollback or abort numbered pass.

@@ -21,6 +21,8 @@ type Control struct {
 	Abort *Request `json:"abort,omitempty"`
 	// Approvals are the stored approvals; see [Control.Approve].
 	Approvals []StoredApproval `json:"released,omitempty"`
+	// WithoutBackup has the steps that may replace the control plane although etcd has no usable backup.
+	WithoutBackup []StoredApproval `json:"withoutBackup,omitempty"`
 	// MaxAway replaces the plan's limit on workers that are replaced at once; nil if nobody has changed it.
 	MaxAway *MaxAwayRequest `json:"maxAway,omitempty"`
 	// Soak replaces the plan's soak time; nil if nobody has changed it.
