@@ -39,6 +39,7 @@ func (d *decider) judgeCrashes(e *entry, m *move, s *observedPod, w wait) wait {
 	isCrashing, hasHome := d.keepsCrashing(s, m.RestartsAtArrival), len(d.seen.homesOf(e)) > 0
 	hasCrashedUnexcused := !w.causedElsewhere && s.crashes >= m.RestartsBefore+2 // the first of those runs may have begun too early
 	d.awaitsCrashVerdict = d.awaitsCrashVerdict || isCrashing && !hasHome
+	d.watchesLateCrash = d.watchesLateCrash || s.crashes > m.RestartsAtArrival && s.lastRun >= longRun
 
 	switch {
 	case !mayLackAnother && (d.keepsCrashing(s, m.RestartsBefore) || isCrashing && !hasHome && hasCrashedUnexcused):
@@ -54,6 +55,17 @@ func (d *decider) judgeCrashes(e *entry, m *move, s *observedPod, w wait) wait {
 
 	e.CrashedAfter = max(e.CrashedAfter, s.lastRun, time.Second)
 	return w
+}
+
+// wouldBlurCrash reports whether the eviction of a pod would excuse the next crash of another. That one would then go on crashing for as long
+// as this one is missing. A node without a surge does not wait, since its evicted pods may need its termination.
+func (d *decider) wouldBlurCrash(t *turn, m *move) bool {
+	if d.seen.nodes[m.Node].isReplacedLater() {
+		return false
+	}
+
+	isLastPod := d.count(t.entry).ready == 1 && len(t.away) == 0
+	return d.awaitsCrashVerdict || d.watchesLateCrash && isLastPod
 }
 
 // After a stop for a late crash, other applications may follow, and nobody else would put them back. So the cleanup watches each successor

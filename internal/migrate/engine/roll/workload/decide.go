@@ -107,6 +107,8 @@ type decider struct {
 	mustEnd map[string]bool
 	// awaitsCrashVerdict is true while a pod keeps crashing, perhaps only because others are missing, and cannot be put back.
 	awaitsCrashVerdict bool
+	// watchesLateCrash is true while a pod has to outlast the time after which it has crashed.
+	watchesLateCrash bool
 	// counts caches [decider.count], and runningTrials counts the trials that may be pulling images.
 	counts        map[*entry]*podCount
 	runningTrials int

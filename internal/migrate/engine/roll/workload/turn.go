@@ -167,8 +167,8 @@ func (d *decider) evict(t *turn, m *move, p *observedPod, j judgement) {
 		return
 	}
 
-	if d.awaitsCrashVerdict && !d.seen.nodes[m.Node].isReplacedLater() {
-		d.hold(t.entry, m, wait{reason: "pod " + p.Name + " stays while another pod keeps crashing", paused: true, causedElsewhere: true})
+	if d.wouldBlurCrash(t, m) {
+		d.hold(t.entry, m, wait{reason: "pod " + p.Name + " stays while a pod that has crashed is watched", paused: true, causedElsewhere: true})
 		return
 	}
 
