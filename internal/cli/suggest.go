@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -40,7 +41,7 @@ const (
 // suggestCommand returns the command line that an invalid one probably meant: the closest of all commands that accept
 // its flags and words. It is empty if there is none, or a tie.
 func suggestCommand(root *cobra.Command, line []string) string {
-	if command := suggestMigrate(root, line); command != "" {
+	if command := cmp.Or(suggestResume(root, line), suggestMigrate(root, line)); command != "" {
 		return command
 	}
 	best, found := maxCost+1, ""
@@ -57,6 +58,26 @@ func suggestCommand(root *cobra.Command, line []string) string {
 	return found
 }
 
+// suggestResume returns muster reconcile resume for the counterpart of muster pause. If no process runs the plan, that command says how to
+// continue it. It is empty for a line with words or flags that the command lacks.
+func suggestResume(root *cobra.Command, line []string) string {
+	resume, _, err := root.Find([]string{"reconcile", "resume"})
+	if err != nil || len(line) == 0 || line[0] != resume.Name() || namesCommand(root, line) {
+		return ""
+	}
+
+	command, _, ok := rewriteAs(resume, line)
+	if !ok {
+		return ""
+	}
+	return command
+}
+
+// namesCommand reports whether a line has the name of a top-level command.
+func namesCommand(root *cobra.Command, line []string) bool {
+	return slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return slices.Contains(line, c.Name()) })
+}
+
 // migrateVerbs are verbs that no top-level command has, with the flags that make muster migrate do what they say.
 var migrateVerbs = map[string][]string{"resume": nil, "check": {"--dry-run"}}
 
@@ -68,7 +89,7 @@ func suggestMigrate(root *cobra.Command, line []string) string {
 		return ""
 	}
 	flags, isVerb := migrateVerbs[line[0]]
-	if !isVerb || slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return slices.Contains(line, c.Name()) }) {
+	if !isVerb || namesCommand(root, line) {
 		return ""
 	}
 	meant := slices.Concat([]string{migrate.Name()}, line[1:], flags)

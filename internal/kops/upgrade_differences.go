@@ -220,7 +220,7 @@ func differencesIntroducedIn136() []difference {
 		{
 			id: "inotify", since: Release136, impact: Changes, find: findLostInotifyWatches,
 			why:    "no longer sets " + KeptSysctl + ", and pods that watch many files can fail",
-			fix:    "add it to spec.sysctlParameters, unless the plan does",
+			fix:    "add it to spec.sysctlParameters",
 			source: "v1.36.2:nodeup/pkg/model/sysctls.go",
 		},
 		{

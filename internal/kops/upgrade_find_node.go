@@ -50,7 +50,7 @@ func findLostInotifyWatches(s subject) []match {
 	case s.field("topology", "dns", "type").Text() == "None":
 		return []match{ofCluster}
 	}
-	return everyCluster(s)
+	return []match{{detail: ", as Muster's migration to None does for you"}}
 }
 
 // droppedPrograms are the programs that kOps 1.35 no longer installs, each with a part of its package's name on all systems.

@@ -30,6 +30,9 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 
 	_, unfinished := at.status.Next()
 	switch {
+	case at.status.Lock.Alive(view.AsOf) && at.status.Control.Paused != nil:
+		view.print(m.s.Out)
+		return fmt.Errorf("%s is %w; that process goes on when you end the pause: %s", m.Name, &lock.HeldError{State: at.status.Lock}, m.Shell().Muster("reconcile resume"))
 	case at.status.Lock.Held(view.AsOf):
 		view.print(m.s.Out)
 		return m.withAdvice(&lock.HeldError{State: at.status.Lock})

@@ -172,6 +172,9 @@ func newControlCommand(s console.Streams, use, short string, action func(ctx con
 				return err
 			}
 
+			// These have no top-level form, so they are typed by users of muster migrate too.
+			f.short = f.short || cmd.Name() == "limit" || cmd.Name() == "resume"
+
 			at, err := f.readRunState(cmd.Context(), s)
 			if err != nil {
 				return err

@@ -47,7 +47,7 @@ func (f File) SameOptions(now File) bool {
 	isSameSoak := (a.SoakSeconds == nil) == (b.SoakSeconds == nil) && (a.SoakSeconds == nil || a.Soak() == b.Soak())
 
 	return a.To == b.To && a.Via == b.Via && a.Endpoints == b.Endpoints && a.NoTemporaryChanges == b.NoTemporaryChanges && a.CreateBalancer == b.CreateBalancer &&
-		(bothDefault || a.Limit() == b.Limit()) && isSameSoak
+		a.Release() == b.Release() && (bothDefault || a.Limit() == b.Limit()) && isSameSoak
 }
 
 // normalizeManifest returns a manifest's cluster and groups as sorted JSON, or the manifest itself if it cannot be

@@ -184,6 +184,7 @@ func Diff(a, b Plan) (lines []string) {
 		}
 	}
 	of("target", a.Problem.To, b.Problem.To)
+	of("kOps", a.Problem.Release(), b.Problem.Release())
 	of("via", a.Problem.Via, b.Problem.Via)
 	of("endpoints", a.Problem.Endpoints, b.Problem.Endpoints)
 	of("temporary changes", !a.Problem.NoTemporaryChanges, !b.Problem.NoTemporaryChanges)

@@ -122,3 +122,17 @@ func TestARollbackTakesUpAnExtraInstanceWithEachTermination(t *testing.T) {
 	r.write(journal.Outcome, "", ResultDone, nil)
 	r.want(0, -1)
 }
+
+func TestASuccessorThatIsLaunchedAloneCountsBeforeItsPredecessorEnds(t *testing.T) {
+	r := newWorkerRoll(t)
+	r.Plan.Problem.Groups[0].RollingUpdate = limit.Budget{Surge: 1}
+	r.Entries = r.Entries[:4] // the canary's step has begun
+	r.step = journal.StepKey(r.Plan.Steps[1])
+	r.want(0, 0)
+
+	r.replace("a")
+	r.want(0, 1)
+
+	r.terminate("a")
+	r.want(0, 1)
+}

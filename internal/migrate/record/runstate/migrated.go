@@ -68,7 +68,7 @@ func (p *Position) nodesOf(f plan.File, role cluster.Role, observed []journal.Ma
 	}
 
 	if isEstimate && isUpdated && role == cluster.RoleNode {
-		nodes.Migrated += p.countUnlistedSuccessors()
+		nodes.Migrated += p.countUnlistedSuccessors() + p.countSingleSurges(f.Problem)
 	}
 
 	// The control plane has a fixed size. A successor may not be launched yet, or be running beside its predecessor until the cleanup.
@@ -77,6 +77,24 @@ func (p *Position) nodesOf(f plan.File, role cluster.Role, observed []journal.Ma
 	}
 
 	return nodes
+}
+
+// countSingleSurges counts the successors that are launched one at a time, and whose predecessors still run. p.Detached lacks those.
+func (p *Position) countSingleSurges(problem plan.Problem) (n int) {
+	if p.Pass.Direction != journal.Forward || problem.Via == plan.Lab {
+		return 0
+	}
+
+	for _, a := range p.OpenReplacements() {
+		surges := slices.ContainsFunc(problem.Groups, func(g plan.Group) bool {
+			return g.Name == a.Group && g.Role == cluster.RoleNode && g.RollingUpdate.Surge > 0
+		})
+		if surges && !a.Manual && !slices.Contains(p.Detached, a.Node) && !p.Terminating[a.Node] {
+			n++
+		}
+	}
+
+	return n
 }
 
 // countUnlistedSuccessors corrects the estimate of the migrated workers. The successors of the workers that the current step has detached
