@@ -24,7 +24,7 @@ type auditOptions struct {
 	version  string
 	output   string
 	failOn   string
-	accept   string
+	accept   []string
 	readyFor string
 	kops     string
 	strict   bool
@@ -150,7 +150,7 @@ need those permissions.`,
 	f.StringVar(&o.version, "kops-version", "", "the kOps `version` that last updated the cluster, if the state store does not record it")
 	f.StringVarP(&o.output, "output", "o", "", "table, json, sarif or markdown")
 	f.StringVar(&o.failOn, "fail-on", string(audit.High), "what causes exit code 3: blocker, or the lowest `severity`: critical, high, medium, low, info, none")
-	f.StringVar(&o.accept, "accept", "", "`file` of accepted findings")
+	f.StringArrayVar(&o.accept, "accept", nil, "`file` of accepted findings; repeatable")
 	f.StringVar(&o.readyFor, "ready-for", "", "check only whether kOps `1.36 or 1.37` can update the cluster now")
 	f.StringVar(&o.kops, "kops", "", "the kops `binary` that checks the spec: of the release of --ready-for, or 1.36 with --fail-on blocker")
 	f.StringVar(&o.kube.Kubeconfig, "kubeconfig", "", "kubeconfig `file` for the cluster (default: $KUBECONFIG, else ~/.kube/config)")
@@ -187,7 +187,7 @@ func (o auditOptions) validate(ctx context.Context, s console.Streams) (accepted
 			return nil, 0, console.Usagef("--kops-version: %w", err)
 		}
 	}
-	accepted, err = findings.ReadAccepted(ctx, s, o.accept)
+	accepted, err = findings.ReadAccepted(ctx, s, o.accept...)
 	return accepted, ready, err
 }
 

@@ -34,5 +34,8 @@ func (o auditOptions) migrationCommand(to cluster.DNSMode) shell.Line {
 	if to != cluster.None {
 		return shell.Command("muster plan cluster %s --to %s -o plan.yaml", args, string(to))
 	}
-	return shell.Command("muster migrate %s", args).Flag("--accept", o.accept)
+	for _, file := range o.accept {
+		args = args.Flag("--accept", file)
+	}
+	return shell.Command("muster migrate %s", args)
 }

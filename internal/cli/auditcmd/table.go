@@ -28,6 +28,7 @@ func printAuditTable(s console.Streams, r audit.Report, o auditOptions, exitNote
 	findings.PrintBlockers(page, s.Width(), r)
 	printUpgradePath(page, s.Width(), r.UpgradePath)
 	findings.PrintApplications(page, s.Width(), r)
+	findings.PrintEntries(page, r.Blockers(), false)
 	page.section("WHAT TO EXPECT", whatToExpectRows(r.Expect))
 	page.section("WOULD A NEW NODE JOIN?   "+joinSummary(r), nodeJoinRows(r.Groups))
 	findings.PrintWarnings(page, s.Width(), r, sorted.Warnings)

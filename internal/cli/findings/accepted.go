@@ -12,8 +12,20 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 )
 
-// ReadAccepted reads the file of --accept; nothing if the flag is empty. It warns of entries that are probably mistakes.
-func ReadAccepted(ctx context.Context, s console.Streams, file string) ([]audit.Acceptance, error) {
+// ReadAccepted reads the files of --accept, of which an empty name stands for none. It warns of entries that are probably mistakes.
+func ReadAccepted(ctx context.Context, s console.Streams, files ...string) (all []audit.Acceptance, _ error) {
+	for _, file := range files {
+		accepted, err := readAcceptedFile(ctx, s, file)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, accepted...)
+	}
+
+	return all, nil
+}
+
+func readAcceptedFile(ctx context.Context, s console.Streams, file string) ([]audit.Acceptance, error) {
 	if file == "" {
 		return nil, nil
 	}

@@ -49,7 +49,7 @@ func (o *clusterFlags) addTo(cmd *cobra.Command) {
 	o.passed.StringVar(&o.kops, "kops", "", "kops `binary` that applies the changes (default: $KOPS, then PATH)")
 	o.passed.String("probe-image", "", same)
 	o.passed.StringSlice("ignore-pod", nil, same)
-	o.passed.String("accept", "", same)
+	o.passed.StringArray("accept", nil, same)
 	for _, name := range []string{"interval", "probe-interval", "max-api-outage", "join-timeout", "drain-timeout", "min-ready", "post-drain-delay"} {
 		o.passed.Duration(name, 0, same)
 	}
@@ -79,11 +79,19 @@ func (o *clusterFlags) validate() (err error) {
 // forwardedFlagArgs returns the flags that were set and are passed unchanged to each cluster's muster reconcile.
 func (o *clusterFlags) forwardedFlagArgs() (args []string) {
 	o.passed.VisitAll(func(f *pflag.Flag) {
-		value := f.Value.String()
-		if list, ok := f.Value.(pflag.SliceValue); ok {
-			value = strings.Join(list.GetSlice(), ",")
+		if !f.Changed {
+			return
 		}
-		if f.Changed {
+
+		values := []string{f.Value.String()}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			values = list.GetSlice()
+		}
+		if f.Value.Type() == "stringSlice" {
+			values = []string{strings.Join(values, ",")}
+		}
+
+		for _, value := range values {
 			args = append(args, "--"+f.Name+"="+value)
 		}
 	})

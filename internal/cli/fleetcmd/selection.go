@@ -29,7 +29,7 @@ type selection struct {
 	parallel                 int
 	noProbes                 bool
 	noCloud                  bool // a flag only of the commands that can do without
-	accept                   string
+	accept                   []string
 }
 
 func (o *selection) addTo(cmd *cobra.Command) {
@@ -40,7 +40,7 @@ func (o *selection) addTo(cmd *cobra.Command) {
 	f.StringSliceVar(&o.dnsModes, "topology", nil, "only clusters in one of these DNS `modes`: gossip, hybrid, none, public, private")
 	f.IntVar(&o.parallel, "parallel", inventory.DefaultParallel, "how many clusters to read at a time")
 	f.BoolVar(&o.noProbes, "no-probes", false, "do not resolve the clusters' DNS names or connect to their servers")
-	f.StringVar(&o.accept, "accept", "", "`file` of accepted findings, as for muster audit cluster")
+	f.StringArrayVar(&o.accept, "accept", nil, "`file` of accepted findings, as for muster audit cluster; repeatable")
 }
 
 func (o *selection) addNoCloudFlag(cmd *cobra.Command) {
@@ -56,7 +56,7 @@ func (o *selection) open(ctx context.Context, s console.Streams, patterns []stri
 	if cfg.Select, err = inventory.ParseSelector(patterns, o.labels, o.clouds, o.dnsModes); err != nil {
 		return cfg, console.UsageError{Err: err}
 	}
-	if cfg.Accepted, err = findings.ReadAccepted(ctx, s, o.accept); err != nil {
+	if cfg.Accepted, err = findings.ReadAccepted(ctx, s, o.accept...); err != nil {
 		return cfg, err
 	}
 	if !o.noCloud {

@@ -76,7 +76,7 @@ func (m *migration) cautionAboutChanges(a runstate.Account) caution {
 	}
 
 	c := caution{severity: audit.High, staysOnScreen: true, text: "As you have decided, " + strings.Join(parts, ", and ")}
-	if m.accept != "" {
+	if len(m.accept) > 0 {
 		c.details = strings.Join(a.Lines(0), " ")
 	}
 

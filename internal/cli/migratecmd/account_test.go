@@ -23,7 +23,7 @@ func TestTheOperatorsDecisionsStayOnTheScreenWithTheQuestion(t *testing.T) {
 	}
 
 	m := new(migration)
-	m.accept = "accept.yaml"
+	m.accept = []string{"accept.yaml"}
 	cautions := m.cautionsAboutDecisions(account)
 	for range 12 {
 		cautions = append(cautions, caution{severity: audit.High, text: strings.Repeat("A warning. ", 12)})

@@ -110,7 +110,7 @@ func (m *migration) parse(args []string) error {
 		return err
 	}
 
-	m.accepted, err = findings.ReadAccepted(m.cmd.Context(), m.s, m.accept)
+	m.accepted, err = findings.ReadAccepted(m.cmd.Context(), m.s, m.accept...)
 	return err
 }
 

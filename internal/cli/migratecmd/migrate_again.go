@@ -68,7 +68,7 @@ func repeatFlag(f *pflag.Flag) (args shell.Line) {
 	}
 
 	for _, v := range values {
-		hasArguments := f.Name == commandFlag && len(strings.Fields(v)) > 1 // nothing tells whether one is a secret
+		hasArguments := flagKinds[f.Name] == commandLine && len(strings.Fields(v)) > 1 // nothing tells whether one is a secret
 		switch {
 		case hasArguments, redact.FlagMayHaveSecret(placeholder(f), v):
 			args = args.Add("--%s %s", f.Name, strings.ToUpper(placeholder(f)))

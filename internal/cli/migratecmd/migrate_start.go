@@ -106,6 +106,10 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 func (m *migration) proposeOrAsk(ctx context.Context, seen *observe.Cluster, v verdict.Verdict, runs int, missing []wantedKops) error {
 	if !v.CanStart() {
 		m.addDriftOfFixes(ctx, seen, &v)
+		m.addLaterChecks(&v, runs)
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		return m.askOrRefuse(ctx, v)
 	}
 
@@ -245,15 +249,15 @@ func (m *migration) refuse(v verdict.Verdict) error {
 	findings.PrintApplications(m.s.Out, m.s.Width(), v.Report)
 	ofPods := slices.DeleteFunc(v.Warnings(), func(f audit.Finding) bool { return !f.IsAboutPods() }) // to be fixed in the same go
 	findings.PrintWarnings(m.s.Out, m.s.Width(), v.Report, ofPods)
+	findings.PrintEntries(m.s.Out, v.Blockers, m.verbose)
 	fmt.Fprintln(m.s.Out)
 
 	if f, ok := lists.Find(v.Blockers, audit.Finding.IsDrift); ok && slices.ContainsFunc(v.Blockers, audit.Finding.FixRunsAnUpdate) {
 		fmt.Fprintf(m.s.Out, "Fix %s first: another fix runs an update, which would make those changes.\n", f.ID)
 	}
 
-	acceptingHelps := func(f audit.Finding) bool { return f.IsForTheOperatorToJudge() && !f.IsImpossible }
-	if f, ok := lists.Find(v.Blockers, acceptingHelps); ok {
-		fmt.Fprintf(m.s.Out, "To let such a change happen, accept it with --accept; see: %s\n", findings.ExplainCommand(f))
+	if !v.IsPreviewed() {
+		fmt.Fprintln(m.s.Out, "More checks follow: kOps has yet to preview what the migration would change.")
 	}
 
 	again := m.againWith(v.KopsInstead())

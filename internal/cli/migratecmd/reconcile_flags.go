@@ -42,6 +42,11 @@ type history struct {
 	local localFlags
 }
 
+// hadFlag reports whether the last start in a direction had a flag.
+func (h history) hadFlag(name string, d journal.Direction) bool {
+	return slices.ContainsFunc(h.LastIn(d).Flags, func(f journal.Flag) bool { return f.Name == name })
+}
+
 func withLocalFlags(h runner.History) history { return history{h, readLocalFlags(h.Plan)} }
 
 // newFlagMemory returns the settings of a command whose flags have been parsed.
@@ -58,6 +63,7 @@ func newFlagMemory(cmd *cobra.Command) (*flagMemory, error) {
 	}
 
 	add(new(settings).gates.AddTo, true)
+	add(new(settings).addNotifyFlag, false)
 	add(new(settings).addExecutorFlags, false)
 	return m, m.update()
 }
@@ -120,7 +126,11 @@ func (m *flagMemory) restore(w io.Writer, h history, d journal.Direction) error 
 			console.Warnf(w, "the run had --%s %s, which no longer exists; using the default", f.flag.Name, console.Cell(values[0]))
 		case len(values) > 0:
 			f.restoreTo(values)
+		case saved.Name == "" && f.flag.Name == commandFlag && d == journal.Back && h.hadFlag(commandFlag, journal.Forward):
+			console.Warnf(w, "the migration's --%s does not apply to its rollback; if it has to prepare nodes, pass it to muster rollback", commandFlag)
 		case saved.Name == "": // the run did not have the flag
+		case f.flag.Name == notifyFlag: // which protects nothing, so the run goes on
+			console.Warnf(w, "the run had --%s, which is not stored in the state store; pass it again to be notified", notifyFlag)
 		case f.hasLocalDefault():
 			console.Warnf(w, "the run had %s, but not on this machine; using the default", formatFlag(f.flag, saved.Values))
 		default:
@@ -172,7 +182,7 @@ func (m *flagMemory) checkComplete() error {
 	}
 
 	for _, f := range m.flags {
-		if f.lost && len(f.values) == 0 { // otherwise this process still has it
+		if f.lost && len(f.values) == 0 && f.flag.Name != notifyFlag { // otherwise this process still has it
 			return console.Usagef("the run had --%s, which is not stored in the state store because it may contain a secret; pass it again, or --%[1]s= to continue without it", f.flag.Name)
 		}
 	}
@@ -217,8 +227,10 @@ func (m *flagMemory) save(local localFlags) (all []journal.Flag) {
 	}
 
 	m.unsaved = local.update(own) != nil
-	if m.unsaved && len(m.named(commandFlag).values) > 0 {
-		m.named(commandFlag).lost = true
+	for _, f := range m.flags {
+		if m.unsaved && f.kind == commandLine && len(f.values) > 0 {
+			f.lost = true
+		}
 	}
 
 	return all
@@ -255,6 +267,9 @@ func (m *flagMemory) describeRestored() string {
 		switch {
 		case !f.restored, f.flag.Name == contextFlag:
 			continue
+		case f.flag.Name == notifyFlag: // an argument may be a secret
+			program, _, _ := strings.Cut(strings.TrimSpace(f.values[0]), " ")
+			all = append(all, console.Cell(fmt.Sprintf("--%s (%s, in %s)", f.flag.Name, program, cmp.Or(f.dir, "this directory"))))
 		case f.kind == commandLine:
 			names := lists.Map(f.portableValues(), func(check string) string { name, _, _ := strings.Cut(check, "="); return name })
 			all = append(all, console.Cell(fmt.Sprintf("--%s (%s, in %s)", f.flag.Name, strings.Join(names, ", "), cmp.Or(f.dir, "this directory"))))

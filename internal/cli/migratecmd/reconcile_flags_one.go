@@ -38,7 +38,7 @@ var flagKinds = map[string]flagKind{
 	kopsFlag: binaryPath, kopsBeforeFlag: binaryPath, terraformFlag: binaryPath,
 	"kubeconfig": filePath, "target-dir": directoryPath, "terraform-root": directoryPath,
 	"probe-image": artifact, "agent-image": artifact, "agent-url": artifact, "agent-sha256": artifact, "agent-mirror": artifact,
-	commandFlag: commandLine,
+	commandFlag: commandLine, notifyFlag: commandLine,
 	contextFlag: fromJournal, overridesFlag: fromJournal, "terraform-module": fromJournal, "cloud-init": fromJournal, "ignore-pod": fromJournal,
 	"interval": fromJournal, "probe-interval": fromJournal, "min-ready": fromJournal, "post-drain-delay": fromJournal,
 	"join-timeout": fromJournal, "drain-timeout": fromJournal, "apply-timeout": fromJournal, "max-api-outage": fromJournal,
@@ -59,7 +59,7 @@ type rememberedFlag struct {
 	lost     bool     // the run had it, and it has to be passed again
 	// foreign are the journal's values of a flag that was not given on this machine; none if they may contain a secret.
 	foreign []string
-	// localKey and dir are those of commandFlag: its key in [localFlags], and the directory in which it was given.
+	// localKey and dir are those of a commandLine: its key in [localFlags], and the directory in which it was given.
 	localKey, dir string
 }
 

@@ -53,10 +53,14 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 		}
 	})
 
-	runner.BackendsOf(ctx).Awake.During(ctx, view.Warn, func() { result, err = r.Run(ctx, consent, flags, view) })
+	notifier := o.newNotifier(cfg)
+	shown.Go(func() { notifier.notifyOfWaits(showing, view.Warn) })
+
+	runner.BackendsOf(ctx).Awake.During(ctx, view.Warn, func() { result, err = r.Run(ctx, consent, flags, notifyingView{view, notifier}) })
 	end()
 	shown.Wait()
 	out.Flush()
+	defer func() { notifier.notifyOfEnd(ctx, result, err, func(text string) { console.Warnf(s.Err, "%s", text) }) }()
 
 	if result.Ended == "" { // the journal may not have the plan or the target of a rollback yet
 		o.resumeArgs = o.resumeArgs.Flag("--plan", o.plan)

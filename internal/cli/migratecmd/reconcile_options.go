@@ -33,11 +33,13 @@ type reconcileOptions struct {
 	asks bool
 	// warnings are those that were printed while a run was opened.
 	warnings []string
+	// hasWarnedOfNotify is set once the operator knows that the command of --notify fails.
+	hasWarnedOfNotify bool
 	// downloads is nil in a command that uses only the kops binaries that it is given.
 	downloads *kopsDownloads
 
 	replaceCredentials bool
-	accept             string
+	accept             []string
 	accepted           []audit.Acceptance
 
 	// flags has the remaining flags, once [reconcileOptions.parseSettings] has read them.
@@ -66,11 +68,12 @@ func (o *reconcileOptions) addRunFlags(cmd *cobra.Command) {
 	f.BoolVar(&o.wait, "wait", false, "keep running while waiting for approval or paused (default: on a terminal)")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "print every check and the output of actions; in a dry run, list all instances and resources")
 	new(settings).gates.AddTo(cmd)
+	new(settings).addNotifyFlag(cmd)
 }
 
 // addAcceptFlag adds the flag of the commands that replace nodes. A run that has begun needs it only for a loss that is new.
 func (o *reconcileOptions) addAcceptFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.accept, "accept", "", "`file` of accepted findings, as for muster audit cluster")
+	cmd.Flags().StringArrayVar(&o.accept, "accept", nil, "`file` of accepted findings, as for muster audit cluster; repeatable")
 }
 
 func (o *reconcileOptions) addPlanFlags(cmd *cobra.Command) {
@@ -84,6 +87,9 @@ func (o *reconcileOptions) parseSettings(cmd *cobra.Command) (err error) {
 	o.flags, err = newFlagMemory(cmd)
 	if err == nil {
 		_, err = o.checkFlags()
+	}
+	if err == nil {
+		err = o.flags.checkNotify()
 	}
 	return err
 }

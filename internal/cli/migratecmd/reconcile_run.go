@@ -42,7 +42,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 		return err
 	}
 
-	o.accepted, err = findings.ReadAccepted(ctx, s, o.accept)
+	o.accepted, err = findings.ReadAccepted(ctx, s, o.accept...)
 	if err != nil {
 		return err
 	}
@@ -76,6 +76,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	r, err := o.openRun(cmd, s, request)
 	if blocked, ok := errors.AsType[*runner.BlockedError](err); ok {
 		findings.WarnOfOtherSubjects(s.Err, o.accepted, blocked.Verdict.Report.Findings)
+		o.printEntries(s, &blocked.Verdict)
 	}
 
 	if err != nil {
@@ -84,6 +85,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	defer r.Close()
 
 	if request.DryRun {
+		defer o.printEntries(s, r.Verdict())
 		return o.runDry(ctx, s, r)
 	}
 	if o.asks {

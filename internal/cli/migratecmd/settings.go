@@ -20,6 +20,8 @@ type settings struct {
 	runner.Options
 	list  listFlags
 	gates cmdflags.Gates
+	// notify is the command of --notify.
+	notify string
 }
 
 const (
@@ -35,6 +37,7 @@ const (
 
 func (x *settings) addTo(cmd *cobra.Command) {
 	x.gates.AddTo(cmd)
+	x.addNotifyFlag(cmd)
 	x.addExecutorFlags(cmd)
 }
 
@@ -53,7 +56,7 @@ func (x *settings) addExecutorFlags(cmd *cobra.Command) {
 	f.StringSliceVar(&x.Confirmed, confirmedFlag, nil, "IDs of `steps` that you have done and whose result Muster cannot observe (plans via terraform)")
 	f.DurationVar(&x.Interval, "interval", 0, "pause between two observations of the cluster, each about 20 requests on AWS (default 5s; 30s on Hetzner, and while waiting for you to apply Terraform)")
 	f.DurationVar(&x.JoinTimeout, "join-timeout", 15*time.Minute, "how long a new node, or the cluster, may fail validation during a rolling replacement; then the run stops")
-	f.DurationVar(&x.MinReady, "min-ready", 10*time.Second, "how long a new node, and the cluster, must pass validation before the next node is drained")
+	f.DurationVar(&x.MinReady, "min-ready", 10*time.Second, "how long a new node and the cluster must pass validation, and a new pod must be ready, before the run relies on them")
 	f.DurationVar(&x.PostDrainDelay, "post-drain-delay", 5*time.Second, "pause between draining a node and terminating its instance")
 	f.StringSliceVar(&x.IgnorePods, runstate.IgnorePodFlag, nil, "`pods` that validation ignores, and that are evicted even if they cannot run elsewhere: NAMESPACE/KIND/NAME for those of one workload, such as shop/statefulset/db, or NAMESPACE/NAME, in which * matches any text")
 	f.DurationVar(&x.DrainTimeout, "drain-timeout", workloads.DefaultDrainTimeout, "how long draining one node may take, including its pods' grace periods, and how long an evicted pod may take to come back; then the run stops")

@@ -31,6 +31,21 @@ func (v *Verdict) AskKops(ctx context.Context, seen *observe.Cluster, o change.O
 	return nil
 }
 
+// CanPreviewDespiteBlockers reports whether only blockers keep a plan from starting, and kOps can already tell what that plan would change.
+// It cannot if it refuses the spec, or if a fix runs an update, after which the preview would be another.
+func (v Verdict) CanPreviewDespiteBlockers() bool {
+	unblocked := v
+	unblocked.Blockers = nil
+
+	preventsPreview := func(f audit.Finding) bool { return f.IsKopsRefusal() || f.IsPlanRefusal() || f.FixRunsAnUpdate() }
+	return unblocked.CanStart() && !slices.ContainsFunc(v.Blockers, preventsPreview) && !v.Input.UpdateWouldDropFlag(v.Blockers)
+}
+
+// IsPreviewed reports whether kOps has previewed the plan, and has accepted its spec.
+func (v Verdict) IsPreviewed() bool {
+	return v.Forecast.Found.KopsVersion != "" && !slices.ContainsFunc(v.Blockers, audit.Finding.IsKopsRefusal)
+}
+
 // askKopsIfPossible is [Verdict.AskKops] for an audit, in which a preview that cannot be made leaves the verdict unknown.
 func (v *Verdict) askKopsIfPossible(ctx context.Context, seen *observe.Cluster, o change.Options, accepted []audit.Acceptance) {
 	if o.Kops == nil {

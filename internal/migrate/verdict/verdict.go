@@ -42,7 +42,7 @@ type Options struct {
 	Workloads workloads.Options
 	// NoProbes skips the DNS lookups and TLS handshakes from this machine.
 	NoProbes bool
-	// Preview, if set, has kOps check a plan against which nothing else is known. A run does that itself.
+	// Preview, if set, has kOps check the plan, as far as its blockers allow. A run does that itself.
 	Preview *change.Options
 	// Amend, if set, changes the audit's input before it is evaluated.
 	Amend func(*audit.Input) error
@@ -154,8 +154,12 @@ func Of(ctx context.Context, seen *observe.Cluster, o Options) (v Verdict, err e
 	}
 	v.findPlan(ctx, seen, o)
 	v.audit(seen, o.Accepted)
-	if o.Preview != nil && v.CanStart() {
+	switch {
+	case o.Preview == nil:
+	case v.CanStart():
 		v.askKopsIfPossible(ctx, seen, *o.Preview, o.Accepted)
+	case v.CanPreviewDespiteBlockers() && o.Preview.Kops != nil:
+		_ = v.AskKops(ctx, seen, *o.Preview, o.Accepted) // a blocker may be the cause, and otherwise the next audit says it
 	}
 	return v, ctx.Err()
 }
