@@ -5,9 +5,7 @@ package kopsexec_test
 import (
 	"context"
 	"fmt"
-	"io"
 	"math"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,20 +13,13 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
-// The times that only Muster takes.
-const (
-	// musterChecks pass before the confirmation. It is the time of the dry run in test/figures.md.
-	musterChecks = 22 * time.Second
-	// addonsApplied pass after each update, until the add-ons are applied. The control plane does that once a minute
-	// (kOps v1.36.3:pkg/model/components/channels/model.go:44), and is assumed to take 15 s. kOps does not wait for it.
-	addonsApplied = 45 * time.Second
-)
+// musterChecks pass before the confirmation. It is the time of the dry run in test/figures.md.
+const musterChecks = 22 * time.Second
 
 // The goals that are the same for all sizes.
 const (
@@ -158,12 +149,7 @@ func (w *wholeCluster) migrate(v wholeVariant) (m musterTimes) {
 
 	ctx, stop := context.WithTimeout(w.t.Context(), musterPatience)
 	defer stop()
-	executor := w.executor(f, func(c *kopsexec.Config) {
-		useDefaults(c)
-		w.by(w.api)(c)
-		waitForAddons(c)
-	})
-	result, err := reconcile.Run(ctx, reconcile.Config{Plan: f, Store: w.store, Owner: "test", Progress: clock, Executor: executor})
+	result, err := reconcile.Run(ctx, w.config(f, clock))
 	clock.begin("")
 
 	m.took, m.phases, m.isCutShort = time.Since(began), clock.phases, ctx.Err() != nil
@@ -172,17 +158,6 @@ func (w *wholeCluster) migrate(v wholeVariant) (m musterTimes) {
 	}
 
 	return m
-}
-
-// waitForAddons makes each update last until its add-ons are applied, which the fakes do at once.
-func waitForAddons(c *kopsexec.Config) {
-	start := c.Kops.Start
-	c.Kops.Start = func(ctx context.Context, args []string, out io.Writer) error {
-		if slices.Contains(args, "update") && slices.Contains(args, "--yes") {
-			defer time.Sleep(addonsApplied)
-		}
-		return start(ctx, args, out)
-	}
 }
 
 func (f wholeFigures) print(name string) {

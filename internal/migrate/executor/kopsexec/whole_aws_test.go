@@ -1,5 +1,3 @@
-//go:build bench
-
 package kopsexec_test
 
 import (

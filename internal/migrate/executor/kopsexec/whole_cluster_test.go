@@ -1,5 +1,3 @@
-//go:build bench
-
 package kopsexec_test
 
 import (
@@ -17,6 +15,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/tool/kopsbin"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/workloadtest"
@@ -29,6 +30,10 @@ const (
 	// kopsUpdate is assumed. An update reads all that a preview does, and then makes its changes.
 	kopsUpdate = 2 * kopsPreview
 )
+
+// addonsApplied pass after each of Muster's updates, until the add-ons are applied. The control plane does that once a minute
+// (kOps v1.36.3:pkg/model/components/channels/model.go:44), and is assumed to take 15 s. kOps does not wait for it.
+const addonsApplied = 45 * time.Second
 
 // wholeVariant is what a cluster has beside its size, and how it is migrated.
 type wholeVariant struct {
@@ -108,6 +113,29 @@ func newWholeCluster(t *testing.T, workers int, v wholeVariant, pause time.Durat
 	}
 
 	return w
+}
+
+// config is that of a process with the command's defaults.
+func (w *wholeCluster) config(f plan.File, progress reconcile.Progress) reconcile.Config {
+	executor := w.executor(f, func(c *kopsexec.Config) {
+		useDefaults(c)
+		w.by(w.api)(c)
+		waitForAddons(c.Kops)
+		waitForAddons(c.OldKops)
+	})
+
+	return reconcile.Config{Plan: f, Store: w.store, Owner: "test", Progress: progress, Executor: executor}
+}
+
+// waitForAddons makes each update last until its add-ons are applied, which the fakes do at once.
+func waitForAddons(k *kopsbin.Kops) {
+	start := k.Start
+	k.Start = func(ctx context.Context, args []string, out io.Writer) error {
+		if slices.Contains(args, "update") && slices.Contains(args, "--yes") {
+			defer time.Sleep(addonsApplied)
+		}
+		return start(ctx, args, out)
+	}
 }
 
 func (w *wholeCluster) slowDownKops() {
