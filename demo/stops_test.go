@@ -152,7 +152,7 @@ func TestEveryScreenOffersToRemoveTheListener(t *testing.T) {
 		p.migrateUntil("step  2/13", interrupt)
 
 		p.wantOutput("status "+clusterName, "replaces no node, without API downtime", "steps: unexpose", "dry run: muster rollback")
-		p.wantOutput("report cluster "+clusterName, "A rollback replaces no node, without API downtime.", "remove port 3988 from the NLB")
+		p.wantOutput("report cluster "+clusterName, "A rollback takes about 1 min and replaces no node, without API downtime.", "remove port 3988 from the NLB")
 		p.wantOutput("rollback --dry-run "+clusterName, "1 step, about 1 min, 0 nodes replaced, no API downtime", "remove port 3988 from the NLB")
 
 		type rollback struct{ Steps []string }

@@ -14,7 +14,7 @@ var flagGroups = []struct {
 	title string
 	names []string
 }{
-	{"Common flags", []string{"state", "name", "plan", "dry-run", "yes", runFlag, "to", "why", "context", "kubeconfig", "wait", notifyFlag, "shadow", "output", "verbose"}},
+	{"Common flags", []string{"state", "name", "plan", "dry-run", "yes", runFlag, "to", "why", "context", "kubeconfig", "wait", cmdflags.UntilFlag, notifyFlag, "shadow", "output", "verbose"}},
 	{"Plan", append([]string{"accept"}, cmdflags.PlanFlags...)},
 	{"kOps", []string{kopsFlag, kopsBeforeFlag, overridesFlag, allowChangeFlag, "download-kops", "kops-mirror", replaceCredentialsFlag}},
 	{"Timeouts", []string{"join-timeout", "drain-timeout", "min-ready", "post-drain-delay", "interval"}},

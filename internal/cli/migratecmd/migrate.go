@@ -78,6 +78,7 @@ func (m *migration) addFlags() {
 	m.addExecutorFlags(m.cmd)
 	m.planFlags.AddTo(m.cmd)
 	m.addAcceptFlag(m.cmd)
+	m.until.AddTo(m.cmd)
 	m.downloads.addTo(m.cmd)
 	f := m.cmd.Flags()
 	f.BoolVar(&m.dryRun, "dry-run", false, "change nothing; with -v, list every command and resource")

@@ -28,6 +28,8 @@ type prompt struct {
 	shown []fittedCaution
 	above []caution
 	width int
+	// free is how many rows are left.
+	free int
 }
 
 // A fittedCaution is a caution with the number of rows that it may take.
@@ -68,7 +70,19 @@ func newPrompt(planText string, cautions []caution, width, rows int) prompt {
 		}
 	}
 
+	p.free = free
 	return p
+}
+
+// addToPlan adds rows below the plan, unless they would take the room of a caution.
+func (p *prompt) addToPlan(text string) bool {
+	rows := strings.Count(text, "\n")
+	if rows > max(p.free, 0) {
+		return false
+	}
+
+	p.plan, p.free = p.plan+text, p.free-rows
+	return true
 }
 
 // printOmitted prints the whole text of each caution that the screen shortens or lacks. Findings are printed elsewhere, with their fixes.

@@ -108,7 +108,9 @@ func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) 
 		rows -= 2 // for another question
 	}
 
-	screen := newPrompt(describePlan(file, width)+describeInPlan(d.describeExtraInstances(), width)+describeSideEffects(p.verdict, width), append(m.cautionsOfThisCall(p), m.cautionsOf(p.verdict, file, p.seen.Nodes)...), width, rows)
+	screen := newPrompt(describePlan(file, width)+describeInPlan(d.describeExtraInstances(), width)+describeSideEffects(p.verdict, width)+describeInPlan(d.Window, width), append(m.cautionsOfThisCall(p), m.cautionsOf(p.verdict, file, p.seen.Nodes)...), width, rows)
+	times := describeTimes(file, 1)
+	hasRoomForTimes := screen.addToPlan(describeInPlan(times, width))
 	if p.listsSteps {
 		d.printSteps(w, width)
 	}
@@ -132,6 +134,9 @@ func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) 
 	}
 
 	m.printWayToNextKops(ctx, w, p.seen, p.verdict)
+	if !hasRoomForTimes {
+		fmt.Fprintln(w, strings.Join(console.FillParagraph(times, width), "\n"))
+	}
 	findings.PrintImpact(w, width, d.Upgrade.Impact, m.verbose)
 	screen.print(w)
 	fmt.Fprintln(w)

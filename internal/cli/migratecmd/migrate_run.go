@@ -107,6 +107,8 @@ func (m *migration) showWithoutChange(ctx context.Context, view statusView) erro
 	}
 
 	view.print(m.s.Out)
+	printUnlessEmpty(m.s.Out, view.at.record.Schedule(view.AsOf).DescribeWindow(m.until.Time))
+
 	switch view.State {
 	case journal.StateAwaitingApproval, journal.StateAwaitingManual, journal.StatePaused:
 		return console.ErrFound

@@ -74,6 +74,7 @@ approval or is paused (exit 3).
 	o.Flags.AddTo(cmd)
 	o.addPlanFlags(cmd)
 	o.addAcceptFlag(cmd)
+	o.until.AddTo(cmd)
 	o.toKops.AddTo(cmd, "refuse a plan that is not for this `release` of kOps")
 	o.addExecutorFlags(cmd)
 	groupFlags(cmd)

@@ -23,6 +23,7 @@ type reconcileOptions struct {
 	runFlags
 	plan    string
 	toKops  cmdflags.ToKops
+	until   cmdflags.Until
 	yes     bool
 	dryRun  bool
 	shadow  bool

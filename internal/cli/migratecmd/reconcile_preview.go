@@ -167,6 +167,8 @@ func (d dryRun) printOpeningSummary(w io.Writer) {
 		}
 		fmt.Fprintf(w, "Rollback is %s.\n", d.cfg.Plan.Headline().DescribeRollback())
 		printUnlessEmpty(w, d.describeExtraInstances())
+		printUnlessEmpty(w, describeTimes(d.cfg.Plan, len(d.cfg.Plan.Steps)-h.Steps+1))
+		printUnlessEmpty(w, d.Window)
 	}
 }
 

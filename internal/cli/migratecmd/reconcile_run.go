@@ -127,7 +127,7 @@ func (o *reconcileOptions) openRun(cmd *cobra.Command, s console.Streams, q runn
 	q.Options, q.ReplaceCredentials, q.Accepted = o.flags.Options, o.replaceCredentials, o.accepted
 	q.Owner, q.BinaryVersion, q.Shell, q.State = lock.Self(), daemon.Version(), o.Shell(), o.State
 
-	q.Wait = o.wait
+	q.Wait, q.Until = o.wait, o.until.Time
 	if !cmd.Flags().Changed("wait") {
 		q.Wait = console.IsTerminal(s.Err)
 	}

@@ -182,8 +182,9 @@ Muster has replaced 3 workers.
 
 Next is step 4 (roll-control-plane): replace 3 control-plane nodes. It takes
   about 30 min, without API downtime. They use gossip until then.
-A rollback now replaces 3 workers, without API downtime. After this step, it
-  also replaces 3 control-plane nodes.
+The remaining steps take about {{\d+}} min, plus up to 15 min for a backup of etcd.
+A rollback now takes about {{\d+}} min and replaces 3 workers, without API downtime.
+  After this step, it also replaces 3 control-plane nodes.
 Do not run kops update or your pipelines until the run has ended.
 
 Check this first. You can answer days later.
@@ -232,7 +233,7 @@ Replace the control plane? [yes/rollback/later]`)
 func TestTheLastApprovalWarnsThatNoRollbackFollows(t *testing.T) {
 	r := newTerminalRun(t, plan.StepScrub)
 	r.view().printFacts(besideQuestion(r.m.s))
-	r.term.WantScreen("This is your last chance to roll back, which replaces 3 workers and 3\n  control-plane nodes, without API downtime.\n{{(.*\n)+}}  !  there is no rollback afterwards")
+	r.term.WantScreen("This is your last chance to roll back, which takes about {{\\d+}} min and replaces 3\n  workers and 3 control-plane nodes, without API downtime.\n{{(.*\n)+}}  !  there is no rollback afterwards")
 }
 
 func TestAnApprovalAdvisesAValidationWithTheKopsThatMigrates(t *testing.T) {

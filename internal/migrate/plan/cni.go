@@ -26,9 +26,21 @@ func (p Problem) NodeCount() int { return p.workerCount() + p.controlPlaneNodeCo
 
 // addCNIRollout adds the rollout of the CNI to the estimate of a migration's or a rollback's steps, and returns its minutes.
 func (p *Problem) addCNIRollout(steps []Planned) (minutes int) {
-	s := p.stepOfCNIRollout(steps)
-	if s == nil || p.CNIRestarts == 0 || p.Via == Lab {
+	s, minutes := p.estimateCNIRollout(steps)
+	if s == nil {
 		return 0
+	}
+
+	s.Cost.Minutes += minutes
+	s.Why += "; its estimate includes " + humanize.Minutes(minutes) + " for the CNI to restart its pods"
+	return minutes
+}
+
+// estimateCNIRollout returns the step that waits for the rollout of the CNI, and for how long; nil if none does.
+func (p *Problem) estimateCNIRollout(steps []Planned) (s *Planned, minutes int) {
+	s = p.stepOfCNIRollout(steps)
+	if s == nil || p.CNIRestarts == 0 || p.Via == Lab {
+		return nil, 0
 	}
 
 	// The restarts on the control plane hold a roll up whenever they come.
@@ -37,10 +49,7 @@ func (p *Problem) addCNIRollout(steps []Planned) (minutes int) {
 		batches = min(batches, p.countCNIBatches(FirstCNINodes)+p.countCNIBatches(p.controlPlaneNodeCount()))
 	}
 
-	minutes = int(math.Ceil(float64(batches) * perCNIRestart.Seconds() / 60))
-	s.Cost.Minutes += minutes
-	s.Why += "; its estimate includes " + humanize.Minutes(minutes) + " for the CNI to restart its pods"
-	return minutes
+	return s, int(math.Ceil(float64(batches) * perCNIRestart.Seconds() / 60))
 }
 
 // countCNIBatches returns in how many batches the CNI restarts its pods on a number of nodes.

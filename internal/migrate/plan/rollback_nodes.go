@@ -76,10 +76,6 @@ func (p Problem) HasUniqueMachineIDs() bool { return p.Cloud == cluster.AWS && p
 
 // setReplaced sets how many nodes a step of a rollback replaces, and what follows from that.
 func (p *Problem) setReplaced(s *Planned, nodes int) {
-	if s.ID.Replaces() == cluster.RoleNode && p.MusterReplacesWorkers() { // a rollback has no soak
-		s.Cost.Minutes = max(s.Cost.Minutes-wholeMinutes(p.timeForSoak()), 0)
-	}
-
 	switch {
 	case s.ID.Replaces() == cluster.RoleControlPlane:
 		s.Cost.Minutes = nodes * p.minutesPerControlPlaneNode()

@@ -101,7 +101,7 @@ func (h History) LastIn(d journal.Direction) journal.BegunDetail {
 
 // DrivesTerraform reports whether the most recent start had --terraform.
 func (h History) DrivesTerraform() bool {
-	return slices.ContainsFunc(h.Last().Flags, func(f journal.Flag) bool { return f.Name == TerraformFlag })
+	return runstate.HasTerraformFlag(h.Last())
 }
 
 // isResume reports whether a run continues in the direction that it was stopped in.

@@ -38,6 +38,7 @@ type Request struct {
 	To                   int
 	Owner, BinaryVersion string
 	Wait, EndForApproval bool
+	Until                time.Time
 	Gates                []reconcile.Gate
 
 	Options

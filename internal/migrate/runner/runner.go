@@ -71,7 +71,7 @@ func Open(ctx context.Context, request Request, backends Backends, reporter Repo
 	r.config = reconcile.Config{
 		Plan: request.History.Plan, Store: request.Store, Direction: request.Direction, To: request.To,
 		Owner: request.Owner, BinaryVersion: request.BinaryVersion, Shell: request.Shell,
-		Wait: request.Wait, EndForApproval: request.EndForApproval, Gates: request.Gates, MaxOutage: request.MaxOutage,
+		Wait: request.Wait, EndForApproval: request.EndForApproval, Until: request.Until, Gates: request.Gates, MaxOutage: request.MaxOutage,
 	}
 
 	if err := r.check(ctx); err != nil {

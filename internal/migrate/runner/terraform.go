@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/tool/tfbin"
 )
 
@@ -23,7 +24,7 @@ type Terraform struct {
 }
 
 // TerraformFlag is the name under which the journal has [Terraform.Binary].
-const TerraformFlag = "terraform"
+const TerraformFlag = runstate.TerraformFlag
 
 // moduleAddress matches module.kops, module.a.Module.b and module.kops["prod"].
 var moduleAddress = regexp.MustCompile(`^(module\.[\pL_][\pL\pN_-]*(\[(\d+|"[^"]*")\])?(\.|$))+$`)

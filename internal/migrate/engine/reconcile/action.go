@@ -44,7 +44,12 @@ func (d *driver) beginAction(ctx context.Context, s plan.Planned, a Action) erro
 
 func (d *driver) journalActionStart(s plan.Planned, a Action) error {
 	e := journal.Entry{Kind: journal.Intent, Step: journal.StepKey(s), Action: a.ID}
-	if err := d.appendEntry(e, journal.IntentDetail{What: a.What, Group: a.Group, Node: a.Node, Canary: a.Canary, Replaces: a.Replaces, Manual: a.Manual}); err != nil {
+	intent := journal.IntentDetail{What: a.What, Group: a.Group, Node: a.Node, Canary: a.Canary, Replaces: a.Replaces, Manual: a.Manual}
+	if a.Roll != nil {
+		intent.Expected = len(a.Roll.Expected)
+	}
+
+	if err := d.appendEntry(e, intent); err != nil {
 		return err
 	}
 	d.Progress.Acting(a)

@@ -68,6 +68,9 @@ type Config struct {
 	Wait bool
 	// EndForApproval makes the run end at a missing approval even with Wait, for a caller that asks for it.
 	EndForApproval bool
+	// Until is the end of this process's window. A migration begins nothing that it cannot finish by then, and ends as paused, also with
+	// Wait. A rollback and an abort ignore it. Default none.
+	Until time.Time
 	// Poll is how often [runstate.Control] is read while waiting. Default 5 s.
 	Poll time.Duration
 
@@ -118,8 +121,8 @@ type Progress interface {
 type Timekeeper interface {
 	// Awaiting is called when a wait that needs no operator begins, changes or ends.
 	Awaiting(roll.Wait)
-	// Estimated is called with the time that the rest of the step will take, as measured.
-	Estimated(left time.Duration)
+	// Estimated is called often with the time that is left, and with the current step, whose title names the limit in effect.
+	Estimated(current plan.Planned, left runstate.TimeLeft)
 }
 
 // Result is how a run ended, unless it ended with an error.

@@ -243,7 +243,7 @@ func TestClockJumpsInTheJournalDoNotChangeThePosition(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(runstate.Position{}, "Open")); diff != "" {
+		if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(runstate.Position{}, "Open"), cmpopts.IgnoreUnexported(runstate.Position{})); diff != "" {
 			t.Errorf("position (-want +got):\n%s", diff)
 		}
 	})

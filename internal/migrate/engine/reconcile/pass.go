@@ -153,7 +153,12 @@ func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, err
 		return nil, &RefusedError{Why: err.Error(), Next: "see whether and how the run can be rolled back: " + d.Shell.Muster("reconcile status").String()}
 	}
 
-	return d.pos.RollbackBy(d.Plan, found.Steps, d.snapshot.Nodes).Steps, nil
+	control, err := runstate.ReadControl(ctx, d.Store, d.cluster, d.id)
+	if err != nil {
+		return nil, err
+	}
+
+	return d.pos.RollbackBy(d.Plan, control, found.Steps, d.snapshot.Nodes).Steps, nil
 }
 
 // unmet describes a precondition that is not known to be met.

@@ -28,6 +28,8 @@ type Preview struct {
 	Control runstate.Control `json:"control"`
 	// ExtraInstances is how many old workers run beside their successors now.
 	ExtraInstances int `json:"extraInstances,omitempty"`
+	// Window says where the run would pause because of [Config.Until]; empty without that.
+	Window string `json:"window,omitempty"`
 	// Missing lists what the run needs before it can begin, one line each.
 	Missing []string `json:"lacks,omitempty"`
 	// Failing is what fails cluster validation before the migration has begun.
@@ -186,11 +188,18 @@ func (v *previewer) previewPass(ctx context.Context, p *Preview) error {
 	}
 
 	v.custom = previewGates(ctx, d.Gates, shadow)
-	for _, s := range d.pos.Pass.Steps[d.pos.Pass.Done:] {
+	d.control = p.Control
+	schedule := d.schedule()
+	if d.hasWindow() {
+		p.Window = schedule.DescribeWindow(d.Until)
+	}
+
+	for i, s := range schedule.Steps {
 		step, err := v.previewStep(ctx, s)
 		if err != nil {
 			return err
 		}
+		step.Minutes = schedule.StepMinutes(i)
 		_, approved := p.Control.Approval(d.pos.Pass.Number, s)
 		step.Approved = approved && s.NeedsApproval
 		p.Steps = append(p.Steps, step)
@@ -238,7 +247,7 @@ type previewer struct {
 
 func (v *previewer) previewStep(ctx context.Context, s plan.Planned) (PreviewStep, error) {
 	step := PreviewStep{
-		Number: s.Number, ID: s.ID, Title: s.Title, NeedsApproval: s.NeedsApproval, Minutes: s.Cost.Minutes, Downtime: v.Plan.DowntimeOf(s),
+		Number: s.Number, ID: s.ID, Title: s.Title, NeedsApproval: s.NeedsApproval, Downtime: v.Plan.DowntimeOf(s),
 		NoRollback: s.Irreversible, Advice: v.rollbackAdvice(ctx, s),
 		Preconditions: []plan.Precondition{}, Actions: []PreviewAction{},
 	}

@@ -1,8 +1,6 @@
 package reconcile
 
 import (
-	"time"
-
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/tool/redact"
@@ -33,11 +31,5 @@ func (t timekeeper) Awaiting(w roll.Wait) {
 	if to, ok := t.progress.(Timekeeper); ok {
 		w.What = redact.Text(w.What)
 		to.Awaiting(w)
-	}
-}
-
-func (t timekeeper) Estimated(left time.Duration) {
-	if to, ok := t.progress.(Timekeeper); ok {
-		to.Estimated(left)
 	}
 }

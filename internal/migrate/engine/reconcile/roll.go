@@ -68,6 +68,7 @@ type supervisor struct {
 	// soak is the roll's latest wait for the soak, and notedSoakEnd the end that the journal has.
 	soak         roll.Wait
 	notedSoakEnd time.Time
+	waits        longWaits
 	// notedLimits are the operator's changes that the journal has.
 	notedLimits []runstate.LimitChange
 }
@@ -126,7 +127,7 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 			out.Evidence = d.cleanUp(roller.CleanUp, RollCleanupTimeout)
 			out.Cleanup, out.Running = sup.cleanup, d.observeRunningMachines()
 		}
-		e.Result, err = runstate.EndedPaused, errRollPaused
+		e.Result, err, d.window.hasPausedRoll = runstate.EndedPaused, errRollPaused, true
 	default:
 		if stopped.Ended == "" {
 			stopped = stopf(causeOf(err), "%v", err)
@@ -202,12 +203,15 @@ func (s *supervisor) Controls(ctx context.Context) (roll.Controls, error) {
 		err = s.noteSoak()
 	}
 	if err == nil {
+		err = s.noteWait()
+	}
+	if err == nil {
 		err = s.nodeGates.record()
 	}
 
 	p := d.Plan.Problem
 
-	return roll.Controls{MaxAway: c.Limit(p.Limit()), Soak: c.SoakTime(p.Soak()), Pause: c.Paused != nil || d.isAbortDue(c)}, err
+	return roll.Controls{MaxAway: c.Limit(p.Limit()), Soak: c.SoakTime(p.Soak()), Pause: c.Paused != nil || d.isAbortDue(c), Window: d.rollWindow()}, err
 }
 
 func (s *supervisor) CheckLock(ctx context.Context) error { return s.d.checkLock(ctx) }
@@ -226,6 +230,7 @@ func (s *supervisor) Awaiting(w roll.Wait) {
 	if w.IsSoak { // only the goroutine that calls Controls reports that
 		s.soak = w
 	}
+	s.waits.set(w)
 	s.d.timekeeper.Awaiting(w)
 }
 
@@ -279,9 +284,7 @@ func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll
 	}
 
 	d.Progress.Note(p.String())
-	if p.Left > 0 && !s.step.ID.IsCanary() { // the estimate is for all outdated nodes
-		d.timekeeper.Estimated(p.Left)
-	}
+	d.window.hasPausedRoll, d.window.isSuspended = false, false
 
 	if err := d.observeFor(ctx, d.readTimeout(s.step, true)); err != nil {
 		return err

@@ -129,6 +129,7 @@ type driver struct {
 	hasBaseline bool
 	apiReturned bool // an executor has seen the API work; see [Config.APIDown]
 	outage      outageWatch
+	window      windowState
 	acted       bool   // this process may have written more than the lock
 	edited      string // see [Config.Commit]
 	recovered   bool   // see [driver.recover]

@@ -54,7 +54,7 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 		return err
 	}
 
-	d.Progress.Step(s)
+	d.Progress.Step(d.schedule().Steps[0])
 	if err := d.observeFor(ctx, d.readTimeout(s, false)); err != nil {
 		return stopUnknown(ctx, err)
 	}
@@ -129,7 +129,12 @@ func (d *driver) runUnlessPaused(ctx context.Context, s plan.Planned, a Action) 
 		return err
 	case waited:
 		return errWaited
-	case a.Roll != nil:
+	}
+
+	if err := d.checkWindowBeforeAction(s, a); err != nil {
+		return err
+	}
+	if a.Roll != nil {
 		return d.runRoll(ctx, s, a)
 	}
 

@@ -39,8 +39,15 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 		}
 
 		ended, why, how := d.waitReason(c, s)
+		if ended != runstate.EndedPaused {
+			if err := d.checkWindowBeforeStep(s); err != nil {
+				return false, err
+			}
+		}
+
 		switch {
 		case ended == "":
+			d.window.admitted = s.Number
 			if waiting != "" { // no action has caused an outage during the wait, in which the operator may have left the VPN
 				for _, source := range d.ProbeSources {
 					d.meter.EndDowntime(source.Name())
@@ -134,7 +141,7 @@ func (d *driver) rollbackAdvice(ctx context.Context, s plan.Planned) []string {
 
 // approvalPrompt returns the prompt for the next step if the run waits for its approval, and otherwise nil.
 func (d *driver) approvalPrompt(ended string) *runstate.ApprovalPrompt {
-	if p, ok := (runstate.Record{Plan: d.Plan, Entries: d.journal.Entries()}).ApprovalPrompt(); ok && ended == runstate.EndedWaiting {
+	if p, ok := d.record().ApprovalPrompt(); ok && ended == runstate.EndedWaiting {
 		return &p
 	}
 	return nil
@@ -226,10 +233,14 @@ func allGatesPassNow(ctx context.Context, gates []Gate) bool {
 	return true
 }
 
-// readControl reads the operators' requests.
+// readControl reads the operators' requests, and reports the time that is left under them.
 func (d *driver) readControl(ctx context.Context) (_ runstate.Control, err error) {
 	d.control, err = read(ctx, 0, func(ctx context.Context) (runstate.Control, error) {
 		return runstate.ReadControl(ctx, d.Store, d.cluster, d.id)
 	})
+	if err == nil {
+		d.reportTimeLeft()
+	}
+
 	return d.control, err
 }

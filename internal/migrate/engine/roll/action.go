@@ -44,6 +44,8 @@ type action struct {
 	// successor is a detached, up-to-date instance that takes a terminated one's place, so that the group launches none.
 	// A rollback finds such instances.
 	successor string
+	// attachedTogether are the successors that share its call, including that one.
+	attachedTogether []string
 	// handsOver marks a termination that is the end of a [Handover] or an [EarlyHandover], and a drain that leaves some pods to evictAddons.
 	handsOver bool
 	// deregisters marks a drain during which the instance is deregistered; see [Target.OnlyAPI].

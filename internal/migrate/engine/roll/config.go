@@ -63,6 +63,8 @@ type Controls struct {
 	Soak time.Duration
 	// Pause makes the roll return [ErrPaused]. It first finishes the replacements in progress, unless that would take long.
 	Pause bool
+	// Window is when the roll pauses by itself.
+	Window Window
 }
 
 // Journal is what earlier processes of the same migration recorded.

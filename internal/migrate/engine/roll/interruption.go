@@ -3,6 +3,8 @@ package roll
 import (
 	"context"
 	"time"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // This file has what a roll does about workers that end without it, as Spot Instances do. Their groups replace them, so the roll only has
@@ -76,11 +78,16 @@ func (r *Roll) unlessLost(ctx context.Context, a action, err error) error {
 		return err
 	}
 
-	id := a.instance.ID
+	concerned := []string{a.instance.ID}
 	if a.verb == terminate {
-		id = a.successor
+		concerned = a.attachedTogether
 	}
-	if _, isPresent := r.history.workers[id]; isPresent {
+
+	id, isLost := lists.Find(concerned, func(id string) bool {
+		_, isPresent := r.history.workers[id]
+		return !isPresent
+	})
+	if !isLost {
 		return err
 	}
 

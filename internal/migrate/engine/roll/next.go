@@ -67,7 +67,7 @@ func decideNext(v *view) decision {
 	if finished := v.finishedReplacements(len(blockers) > 0); len(finished) > 0 {
 		return decision{finished: finished}
 	}
-	if v.Pause && v.pausesMidway() {
+	if v.mustPauseNow() {
 		return decision{stop: ErrPausedMidway}
 	}
 	if s := v.findShrinkage(); s != nil {
@@ -83,7 +83,7 @@ func decideNext(v *view) decision {
 	switch {
 	case mayEnd && len(blockers) == 0 && !slices.ContainsFunc(v.groups, v.hasWork):
 		return decision{done: true}
-	case mayEnd && v.Pause && !slices.ContainsFunc(v.groups, isReplacing):
+	case mayEnd && (v.Pause || v.isPast(v.Window.LastStart)) && !slices.ContainsFunc(v.groups, isReplacing):
 		return decision{paused: true}
 	case stalled && len(pending) == 0:
 		return decision{stop: fmt.Errorf("no replacement has advanced for %s; a new node may be alternating between Ready and NotReady", humanize.Duration(v.JoinTimeout))}
@@ -197,14 +197,14 @@ func (s *scheduler) chooseNextActions() []action {
 		}
 	}
 
-	if s.Pause {
+	if s.Pause || s.isPast(s.Window.End) {
 		return s.actions
 	}
 	for _, c := range s.candidates(groups) {
 		switch {
 		case c.group.budget.Together:
 			c.group.tryBeginReplacement(c.instance)
-		case s.free > 0 && c.group.tryBeginReplacement(c.instance):
+		case s.free > 0 && s.endsInWindow(c.instance) && c.group.tryBeginReplacement(c.instance):
 			s.free--
 		}
 	}

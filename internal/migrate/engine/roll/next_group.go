@@ -16,6 +16,8 @@ type groupScheduler struct {
 	// no instance is leaving for.
 	successors []*instanceView
 	unmatched  int
+	// swaps counts the terminations of this decision that attach one.
+	swaps int
 }
 
 // newGroupScheduler prepares to choose one group's next actions, by computing its free surge and spare capacity.
@@ -318,9 +320,9 @@ func (s *groupScheduler) scheduleTermination(i *instanceView) {
 		return // its replacement might not be able to join
 	}
 
-	// Attaching a successor changes the group's sizes, which two calls must not do at once.
+	// Attaching a successor changes the group's sizes, which two calls must not do at once. Those of one decision share a call.
 	swap := len(s.successors) > 0 && !i.isDetached() && !i.Warm
-	awaitsAnother := s.all.terminating > 0 && (swap || s.all.TerminateSerially) || s.all.terminating >= mostCalls
+	awaitsAnother := swap && s.all.terminating > s.swaps || s.all.TerminateSerially && s.all.terminating > 0 || s.all.terminating >= mostCalls
 	if !ok || awaitsAnother {
 		return
 	}
@@ -328,6 +330,7 @@ func (s *groupScheduler) scheduleTermination(i *instanceView) {
 	a := action{verb: terminate, group: s.Name, instance: i.Instance, reason: reason, handsOver: s.all.needsHandover(i) || i.hasDone(launchEarly)}
 	if swap {
 		a.successor, s.successors = s.successors[0].ID, s.successors[1:]
+		s.swaps++
 	}
 	s.all.actions = append(s.all.actions, a)
 	s.all.terminating++

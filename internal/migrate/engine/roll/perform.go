@@ -52,33 +52,9 @@ func (r *Roll) performAction(ctx context.Context, a action) error {
 		if a.handsOver {
 			return r.Handover.Complete(ctx, i.ID)
 		}
-		if a.successor == "" {
-			return r.Cloud.Terminate(ctx, i, log)
-		}
-		return r.swap(ctx, a)
+		return r.Cloud.Terminate(ctx, i, log)
 	}
 	return fmt.Errorf("unknown action %q", a.verb)
-}
-
-// swap attaches a successor, and terminates the instance whose place it takes.
-func (r *Roll) swap(ctx context.Context, a action) error {
-	r.Supervisor.Log(fmt.Sprintf("attaching %s to %s again, in place of %s", a.successor, a.group, a.instance.ID))
-
-	isTerminated := false
-	err := r.Cloud.Attach(ctx, a.group, []string{a.successor}, []string{a.instance.ID}, func(ctx context.Context, _ string) (bool, error) {
-		err := r.Supervisor.CheckLock(ctx)
-		isTerminated = err == nil
-		return isTerminated, err
-	})
-	if err != nil || isTerminated {
-		return err
-	}
-
-	// The successor has filled the place of a worker that the group has lost meanwhile.
-	if err := r.Supervisor.CheckLock(ctx); err != nil {
-		return err
-	}
-	return r.Cloud.Terminate(ctx, a.instance, r.Supervisor.Log)
 }
 
 // errOutdatedDecision is the result of a drain that has not begun, because the cluster may have changed since the roll chose it.

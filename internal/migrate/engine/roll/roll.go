@@ -40,9 +40,10 @@ type Roll struct {
 	unobserved error
 	// results receives the result of each action from its goroutine.
 	results chan result
+	// swaps are announced, and wait for [Roll.startSwaps].
+	swaps []action
 	// The next observation is due at due, and must not begin before earliest.
 	earliest, due time.Time
-	timer         replacementTimer
 	// wait is what the [Watcher] was last told.
 	wait Wait
 	// detached are the old instances that the last cleanup has left outside their groups.
@@ -106,10 +107,8 @@ func (r *Roll) Run(ctx context.Context) error {
 			waiting, logged = d.waiting, time.Now()
 		}
 
-		for _, a := range d.actions {
-			if err := r.startAction(ctx, waits, a); err != nil {
-				return err
-			}
+		if err := r.startActions(ctx, waits, d.actions); err != nil {
+			return err
 		}
 		if d.soaks {
 			r.restDuringSoak(v.Soak)
@@ -282,6 +281,11 @@ func (r *Roll) startAction(ctx, waits context.Context, a action) error {
 	}
 
 	r.history.beginAction(a, time.Now())
+	if a.successor != "" {
+		r.swaps = append(r.swaps, a)
+		return nil
+	}
+
 	go func() { r.results <- result{a, r.performAction(ctx, a)} }()
 	return nil
 }
@@ -318,10 +322,9 @@ func (r *Roll) finishReplacements(ctx context.Context, v *view, finished []*repl
 	done := make([]Replacement, len(finished))
 	for n, f := range finished {
 		done[n] = f.Replacement
-		r.timer.add(f.began, v.Time)
 	}
 
-	if err := r.Supervisor.Finish(ctx, done, r.timer.progress(v)); err != nil {
+	if err := r.Supervisor.Finish(ctx, done, v.progress()); err != nil {
 		return err
 	}
 

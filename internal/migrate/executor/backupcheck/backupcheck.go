@@ -19,11 +19,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 const (
 	// actionID is also the name under which a process remembers that the check has passed.
-	actionID = "etcd-backup"
+	actionID = runstate.BackupID
 	// findingID is the finding that the operator accepts in order to go on without a backup.
 	findingID = "MU712"
 	// timeout bounds the whole wait.

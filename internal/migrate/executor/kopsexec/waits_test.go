@@ -11,6 +11,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 // waitTrace remembers the last wait that has ended, and those that have not.
@@ -22,7 +24,7 @@ type waitTrace struct {
 	ended time.Time
 }
 
-func (*waitTrace) Estimated(time.Duration) {}
+func (*waitTrace) Estimated(plan.Planned, runstate.TimeLeft) {}
 
 func (p *waitTrace) Awaiting(w roll.Wait) {
 	p.guard.Lock()

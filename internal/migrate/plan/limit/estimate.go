@@ -28,6 +28,19 @@ const (
 	WorkersPerMinute = 50
 )
 
+// The planning figures for a rollback, in which the pods of a workload move one after the other. They are from the simulation with AWS's delays.
+const (
+	// SlowBoot is [Boot] for the last of several nodes.
+	SlowBoot = 230 * time.Second
+	// MoveAllPods passes from the moment that all successors are there until the old nodes are gone.
+	MoveAllPods = 4 * time.Minute
+	// PerRollbackBatch is the time of one batch in a group with a limit.
+	PerRollbackBatch = 335 * time.Second
+	// ReturnPods is what the pods that have moved need to return to old workers that still run. Each of those adds PerReturningWorker.
+	ReturnPods         = 2 * time.Minute
+	PerReturningWorker = 5 * time.Second
+)
+
 // Progress is how far the replacement of one instance group has got.
 type Progress struct {
 	Name string

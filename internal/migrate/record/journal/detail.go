@@ -128,6 +128,8 @@ type IntentDetail struct {
 	Node     string `json:"node,omitempty"`
 	Canary   bool   `json:"canary,omitempty"`
 	Replaces int    `json:"replaces,omitempty"`
+	// Expected is how many replacements a roll has ahead of it. A journal may lack it.
+	Expected int `json:"expected,omitempty"`
 	// Manual says that the operator does it, and the run only checks. A journal may lack it.
 	Manual bool `json:"manual,omitempty"`
 }

@@ -60,6 +60,10 @@ type Position struct {
 	Detached []string
 	// DetachedBefore is what that was when p.Nodes were observed.
 	DetachedBefore []string
+
+	clock stepClock
+	// drivesTerraform is true if the last start had [TerraformFlag].
+	drivesTerraform bool
 }
 
 // Replay computes a run's progress (current step, unfinished actions) from its plan and journal. It is pure, and the
@@ -82,6 +86,7 @@ func (p *Position) Apply(f plan.File, e journal.Entry) error {
 	if err := p.trackDetached(f, e); err != nil {
 		return err
 	}
+	p.trackTime(e)
 	p.Ended, p.Why = "", ""
 	wholeStep := e.Action == ""
 	switch {

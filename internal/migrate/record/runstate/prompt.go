@@ -40,6 +40,7 @@ type ApprovalPrompt struct {
 	canRollBack  bool   // before the step
 	kopsVersion  string // that can serve the cluster before the step
 	rollbackCost string
+	timeLeft     TimeLeft
 	restrictions []string
 }
 
@@ -73,7 +74,7 @@ func (r Record) ApprovalPrompt() (ApprovalPrompt, bool) {
 		Step: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Minutes: s.Cost.Minutes, Downtime: r.Plan.Problem.Downtime(s.ID),
 		NoRollback: !CanRollBack(r.Plan, s.Number), canRollBack: CanRollBack(r.Plan, at.Reached),
 		kopsVersion:  servingKops(r.Plan, at.Reached),
-		rollbackCost: describeRollbackCost(r.Plan, at, s), restrictions: restrictions(r.Plan.Problem),
+		rollbackCost: describeRollbackCost(r, at, s), timeLeft: at.Schedule(r, time.Now()).TimeLeft(), restrictions: restrictions(r.Plan.Problem),
 		Replaced: done.replaced, Verified: done.passed, Workloads: workloads.Comparison, GivenUp: workloads.GivenUp, Account: AccountOf(r.Entries), run: RunID(r.Plan),
 		CheckFirst: slices.Concat(workloadChecklist(workloads), approvalChecklist(r.Plan.Problem, s), journaledAdvice(r.Entries, s)),
 	}, true
@@ -164,6 +165,7 @@ func (p ApprovalPrompt) Facts(c Commands) Rows {
 	rows.AddAdvice("Your edits", p.Account.Reminder(c.Target, p.run)...)
 	rows.Add("Next", next...)
 	rows = append(rows, p.checklistRows(c)...)
+	rows.Add("Time left", p.timeLeft.String())
 	rows.Add("Rollback", p.rollbackCost)
 	rows.Add("Meanwhile", p.restrictions...)
 	return rows

@@ -51,7 +51,7 @@ func (p ApprovalPrompt) Briefing(c Commands) Briefing {
 	if p.Why != "" {
 		next += " " + humanize.Capitalize(p.Why) + "."
 	}
-	b.Next = []string{next, p.rollbackCost}
+	b.Next = []string{next, "The remaining steps take " + p.timeLeft.String() + ".", p.rollbackCost}
 
 	b.CheckFirst = p.Account.Reminder(c.Target, p.run)
 	for _, line := range p.checklist(c) {
@@ -71,12 +71,13 @@ func (p ApprovalPrompt) Briefing(c Commands) Briefing {
 }
 
 // describeRollbackCost says what a rollback costs before step s, and how many more nodes it replaces after it.
-func describeRollbackCost(f plan.File, at Position, s plan.Planned) string {
+func describeRollbackCost(r Record, at Position, s plan.Planned) string {
+	f := r.Plan
 	if at.Reached == 0 {
 		return "The run has changed nothing yet, so there is nothing to roll back."
 	}
 
-	now, isKnown := at.rollback(f)
+	now, isKnown := at.rollback(f, r.Control)
 	switch {
 	case !CanRollBack(f, at.Reached):
 		return "A rollback is no longer possible."

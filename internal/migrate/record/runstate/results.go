@@ -29,6 +29,8 @@ const (
 	ResultStoppingPods = "stopping-pods"
 	// ResultSoak is the result of a [SoakNote].
 	ResultSoak = "soak"
+	// ResultWait is the result of a [WaitNote].
+	ResultWait = "wait"
 	// ResultLimit is the result of the note that a [LimitChange] has taken effect.
 	ResultLimit = "limit"
 	// ResultWorkloads is the result of a note whose detail is a [journal.Comparison].
@@ -43,6 +45,9 @@ const (
 
 // RollID is the ID of the action that replaces a step's instances.
 const RollID = "roll"
+
+// BackupID is the ID of the action that waits for a backup of etcd.
+const BackupID = "etcd-backup"
 
 // ValidationGate is the name under which a roll's cluster validation is journaled.
 const ValidationGate = "cluster validation"

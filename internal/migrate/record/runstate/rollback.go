@@ -18,6 +18,8 @@ type Rollback struct {
 	IDs      []plan.StepID `json:"steps"`
 	Titles   []string      `json:"titles"`
 	Replaces NodeCount     `json:"replaces"`
+	// Minutes is its estimated time; 0 if there is nothing to undo.
+	Minutes int `json:"minutes"`
 	// Returning is how many of those workers have a predecessor that still runs, and takes their place.
 	Returning int `json:"returning,omitempty"`
 	// MayReplaceMore means that it may also replace earlier nodes; see [plan.Problem.RollbackMayReplaceEarlierNodes].
@@ -28,14 +30,21 @@ type Rollback struct {
 }
 
 // RollbackBy returns what the steps of a rollback would do now. observed are the running machines, or nil to go by the journal.
-func (p *Position) RollbackBy(f plan.File, steps []plan.Planned, observed []journal.Machine) Rollback {
-	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleNode} {
-		f.Problem.SetNodes(steps, role, p.nodesOf(f, role, observed))
-	}
+func (p *Position) RollbackBy(f plan.File, c Control, steps []plan.Planned, observed []journal.Machine) Rollback {
+	workers := p.nodesOf(f, cluster.RoleNode, observed)
+	f.Problem.SetNodes(steps, cluster.RoleControlPlane, p.nodesOf(f, cluster.RoleControlPlane, observed))
+	f.Problem.SetNodes(steps, cluster.RoleNode, workers)
+
+	current := p.currentProblem(f, c)
+	current.SetRollbackMinutes(steps, plan.RollbackWorkers{
+		Migrated: workers.Migrated, Returning: min(p.ExtraInstances(), workers.Migrated),
+		HasEarlier:   len(workers.Earlier) > 0 || p.Nodes == nil && workers.Migrated < f.Problem.SizeOf(cluster.RoleNode),
+		HasBegunRoll: plan.ReplacesWorkers(f.Steps[:p.Reached]),
+	})
 
 	r := Rollback{Steps: steps, IDs: []plan.StepID{}, Titles: []string{}}
-	for _, s := range steps {
-		r.IDs, r.Titles = append(r.IDs, s.ID), append(r.Titles, s.Title)
+	for _, s := range f.Problem.Retitle(steps, current) {
+		r.IDs, r.Titles, r.Minutes = append(r.IDs, s.ID), append(r.Titles, s.Title), r.Minutes+s.Cost.Minutes
 		r.Replaces.add(s.ID.Replaces(), s.Cost.Replaced)
 
 		if downtime := f.DowntimeOf(s); !downtime.IsZero() {
@@ -46,6 +55,9 @@ func (p *Position) RollbackBy(f plan.File, steps []plan.Planned, observed []jour
 		}
 	}
 	r.Returning = min(p.ExtraInstances(), r.Replaces.Workers)
+	if len(steps) > 0 {
+		r.Minutes = max(r.Minutes, 1)
+	}
 
 	return r
 }
@@ -58,10 +70,18 @@ func (r Record) Rollback() (Rollback, bool) {
 		return Rollback{}, false
 	}
 
-	return at.rollback(r.Plan)
+	return at.rollback(r.Plan, r.Control)
 }
 
-func (p *Position) rollback(f plan.File) (Rollback, bool) {
+// RollbackMinutesAfter estimates the rollback of a plan after a step; 0 if there is none, or if it has nothing to undo.
+func RollbackMinutesAfter(f plan.File, step int) int {
+	at := Position{Reached: step}
+	r, _ := at.rollback(f, Control{})
+
+	return r.Minutes
+}
+
+func (p *Position) rollback(f plan.File, c Control) (Rollback, bool) {
 	offered := f.RollbacksToOffer()
 	after := func(step int) (plan.PlannedRollback, bool) {
 		return lists.Find(offered, func(r plan.PlannedRollback) bool { return r.After == step })
@@ -79,13 +99,13 @@ func (p *Position) rollback(f plan.File) (Rollback, bool) {
 		planned = before
 	}
 
-	r := p.RollbackBy(f, lists.Map(planned.Steps, f.Problem.DescribeRollbackStep), nil)
+	r := p.RollbackBy(f, c, lists.Map(planned.Steps, f.Problem.DescribeRollbackStep), nil)
 	r.WhyImpossible = planned.WhyImpossible
 
 	return r, true
 }
 
-// Summary completes the sentence "A rollback", with a phrase such as "replaces 2 workers, without API downtime".
+// Summary completes the sentence "A rollback", with a phrase such as "takes about 9 min and replaces 2 workers, without API downtime".
 func (r Rollback) Summary() string {
 	switch {
 	case r.WhyImpossible != "":
@@ -99,10 +119,11 @@ func (r Rollback) Summary() string {
 		nodes = "at least " + nodes
 	}
 
+	does := fmt.Sprintf("takes about %s and replaces %s", humanize.Minutes(r.Minutes), nodes)
 	if r.Downtime.IsZero() {
-		return fmt.Sprintf("replaces %s, without API downtime%s", nodes, r.describeReturning())
+		return fmt.Sprintf("%s, without API downtime%s", does, r.describeReturning())
 	}
-	return fmt.Sprintf("replaces %s, with about %d min of API downtime%s", nodes, r.Downtime.Minutes, r.describeReturning())
+	return fmt.Sprintf("%s, with about %d min of API downtime%s", does, r.Downtime.Minutes, r.describeReturning())
 }
 
 // describeReturning continues the summary if old workers still run.

@@ -22,8 +22,7 @@ func (r Record) SoakEnd(now time.Time) time.Time {
 	}
 
 	for _, e := range slices.Backward(r.Entries) {
-		isOtherRoll := e.Kind == journal.Begun || e.Action == RollID && (e.Kind == journal.Intent || e.Kind == journal.Outcome)
-		if isOtherRoll || e.Kind == journal.Note && e.Result == ResultLimit {
+		if beginsOrEndsRoll(e) || e.Kind == journal.Note && e.Result == ResultLimit {
 			break
 		}
 

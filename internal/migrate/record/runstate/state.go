@@ -96,6 +96,8 @@ func (o stateInput) stateWithoutProcess() (journal.State, time.Time, string) {
 		return journal.StatePartlyRolledBack, ended, ""
 	case o.IsAwaitingApproval():
 		return journal.StateAwaitingApproval, o.stepReachedAt(), ""
+	case endsAtWindow(o.lastEntry()):
+		return journal.StatePaused, ended, o.Why
 	case o.Ended == EndedWaiting && o.Begun:
 		return journal.StateAwaitingManual, ended, o.Why
 	case o.Ended == EndedInterrupted:

@@ -2,6 +2,8 @@ package runstate
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -29,6 +31,10 @@ type Status struct {
 	Temporary []plan.StepID `json:"bridges"`
 	// ExtraInstances is [Position.ExtraInstances].
 	ExtraInstances int `json:"extraInstances,omitempty"`
+	// TimeLeft is zero if the run is over. [Rollback] has the time that a rollback would take.
+	TimeLeft TimeLeft `json:"timeLeft,omitzero"`
+	// WaitsFor is what has held up the replacement of nodes for a while, if a process is running.
+	WaitsFor Wait `json:"waitsFor,omitzero"`
 	// Lock names who holds the cluster's lock, or held it last.
 	Lock    lock.State `json:"lock"`
 	Control Control    `json:"control"`
@@ -53,7 +59,22 @@ func (r Record) Status(l lock.State) (Status, error) {
 	if err != nil {
 		return Status{}, fmt.Errorf("journal of run %s: %w", r.ID, err)
 	}
+
+	// Without a process, the run is where its last entry has left it.
+	now, waitsFor := time.Now(), Wait{}
+	if l.Alive(now) {
+		waitsFor = r.lastWait()
+	} else if len(r.Entries) > 0 {
+		now = r.Entries[len(r.Entries)-1].Time
+	}
+
+	schedule := p.Schedule(r, now)
+	if p.Pass.Done < len(p.Pass.Steps) {
+		p.Pass.Steps = slices.Concat(p.Pass.Steps[:p.Pass.Done], schedule.Steps)
+	}
+
 	return Status{
+		TimeLeft: schedule.TimeLeft(), WaitsFor: waitsFor,
 		Cluster: r.Plan.Problem.Cluster, Run: r.ID, Plan: r.Plan.ID, Pass: p.Pass, Over: p.FinalResult(), Ended: p.Ended, Why: p.Why,
 		Begun: p.Begun, Reached: p.Reached, Lock: l, Control: r.Control, outage: p.Outage, ExtraInstances: p.ExtraInstances(),
 		Temporary: lists.Map(p.Temporary, func(s plan.Planned) plan.StepID { return s.ID }),

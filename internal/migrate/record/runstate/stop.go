@@ -50,6 +50,7 @@ const (
 	CauseError       Cause = "error"       // anything else has failed
 	CauseInterrupted Cause = "interrupted" // by a signal
 	CausePaused      Cause = "paused"
+	CauseWindow      Cause = "window"  // the next work would not have ended by the time of --until
 	CauseWaiting     Cause = "waiting" // for the operator
 	CauseUnknown     Cause = "unknown" // the process was killed, or has lost the lock or the state store
 )
@@ -63,6 +64,7 @@ var firstByCause = map[Cause]string{
 	CauseError:       "Fix the cause, and continue.",
 	CauseInterrupted: "Continue when you are ready.",
 	CausePaused:      "End the pause when you are ready.",
+	CauseWindow:      "Continue in your next window.",
 	CauseWaiting:     "Continue when you are ready.",
 	CauseUnknown:     "Make sure that no other process has taken over the run, and continue.",
 }
@@ -133,7 +135,7 @@ func (r Record) Stop(outage *journal.Outage, now time.Time) Stop {
 		s.First = "Roll back now, because the API should be back already."
 	case s.Cluster == APIDown && canRollBack:
 		s.First = fmt.Sprintf("Continue now. If the API is still down at %s, roll back.", clockTime(outage.Deadline(now).Add(time.Minute-1)))
-	case s.Cause == CauseInterrupted, s.Cause == CauseUnknown, s.Cause == CauseWaiting:
+	case s.Cause == CauseInterrupted, s.Cause == CauseUnknown, s.Cause == CauseWaiting, s.Cause == CauseWindow:
 		s.First = humanize.Capitalize(goOn) + " now."
 	case s.Cause == CausePaused:
 		s.First = "End the pause, and " + goOn + " now."
@@ -157,12 +159,20 @@ func (r Record) cause() Cause {
 		return cmp.Or(Cause(r.lastEnd().Cause), CauseError)
 	case r.Control.Paused != nil:
 		return CausePaused
+	case endsAtWindow(last):
+		return CauseWindow
 	case last.Result == EndedInterrupted:
 		return CauseInterrupted
 	case last.Kind == journal.Ended, last.Result == EndedWaiting:
 		return CauseWaiting
 	}
 	return CauseUnknown
+}
+
+// endsAtWindow reports whether an entry says that a process has ended because of --until.
+func endsAtWindow(e journal.Entry) bool {
+	var end journal.EndedDetail
+	return e.Kind == journal.Ended && e.Result == EndedPaused && e.Decode(&end) == nil && Cause(end.Cause) == CauseWindow
 }
 
 // describeNodes says how many nodes were replaced, and what has become of those whose replacement is unfinished.

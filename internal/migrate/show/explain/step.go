@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
 // detail is one aspect of a step.
@@ -78,7 +79,10 @@ func describeRollbackAfterStep(f plan.File, s plan.Planned) []string {
 	case len(w.Steps) == 0:
 		return []string{"nothing to undo"}
 	default:
-		lines := []string{fmt.Sprintf("%s (checked in %s)", plan.JoinIDs(w.Steps), humanize.Count(w.States, "state"))}
+		lines := []string{
+			fmt.Sprintf("%s (checked in %s)", plan.JoinIDs(w.Steps), humanize.Count(w.States, "state")),
+			"it takes about " + humanize.Minutes(runstate.RollbackMinutesAfter(f, s.Number)),
+		}
 		if slices.ContainsFunc(w.Steps, func(id plan.StepID) bool { return id.Replaces() != "" && !id.IsCanary() }) {
 			lines = append(lines, plan.KeptNodes)
 		}

@@ -39,6 +39,15 @@ func fourStages(out io.Writer) Config {
 func startAt(v *View, step int) {
 	v.Started(runstate.Pass{Number: 1, Direction: journal.Forward, Steps: v.cfg.Plan.Steps, Done: step - 1})
 	v.Step(v.cfg.Plan.Steps[step-1])
+	v.Estimated(v.cfg.Plan.Steps[step-1], timeLeftAt(v.cfg.Plan, step))
+}
+
+// timeLeftAt returns the estimate of a migration that has just begun one of its steps.
+func timeLeftAt(f plan.File, step int) runstate.TimeLeft {
+	at := runstate.Position{Pass: runstate.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps, Done: step - 1}}
+	_ = at.Apply(f, journal.Entry{Kind: journal.Intent, Step: journal.StepKey(f.Steps[step-1]), Time: time.Now()}) // that is its next step
+
+	return at.Schedule(runstate.Record{Plan: f}, time.Now()).TimeLeft()
 }
 
 func replacement(n int) reconcile.Action {
@@ -81,20 +90,27 @@ func TestNothingIsCutOffFromFortyColumnsOn(t *testing.T) {
 	})
 }
 
-func TestTheTimeLeftFollowsTheRollAndNotABlockedDrain(t *testing.T) {
+func TestTheTimeLeftCountsDownToTheEndOfTheStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := New(fourStages(io.Discard))
-		startAt(v, 3)
-		wantShown(t, v, "About 47 min left. The next approval is due in about 15 min.", "> Workers: 0 of 3")
-		v.Acting(reconcile.Action{ID: runstate.RollID, Roll: &reconcile.Roll{Expected: make([]reconcile.Action, 4)}}) // the autoscaler has added one
-		wantShown(t, v, "due in about 20 min.", "> Workers: 0 of 4")
+		startAt(v, 2)
+		wantShown(t, v, "About 51 min left", "due in about 19 min.")
+
 		time.Sleep(time.Hour)
-		wantShown(t, v, "due in about 15 min.")
-		v.Acting(replacement(1))
-		v.Outcome(replacement(1), "")
-		v.Estimated(6 * time.Minute)
-		wantShown(t, v, "About 38 min left. The next approval is due in about 6 min.", "> Workers: 1 of 4")
+		wantShown(t, v, "About 47 min left", "due in about 15 min.")
 	})
+}
+
+func TestARollCountsItsOwnNodesAndNamesTheLimitInEffect(t *testing.T) {
+	v := New(fourStages(io.Discard))
+	startAt(v, 3)
+	wantShown(t, v, "> Workers: 0 of 3")
+
+	v.Acting(reconcile.Action{ID: runstate.RollID, Roll: &reconcile.Roll{Expected: make([]reconcile.Action, 4)}}) // the autoscaler has added one
+	v.Acting(replacement(1))
+	v.Outcome(replacement(1), "")
+	v.Estimated(plan.Planned{Number: 3, Title: "replace the workers, up to 3 at a time"}, runstate.TimeLeft{})
+	wantShown(t, v, "> Workers: 1 of 4", "Step 3 of 5: replace the workers, up to 3 at a time")
 }
 
 func TestAResumedRunKeepsItsClockAndItsCounts(t *testing.T) {

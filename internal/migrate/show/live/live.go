@@ -220,14 +220,14 @@ func (*View) Observed(reconcile.Snapshot) {}
 // Step shows that a plan step begins, and prints its number and title.
 func (v *View) Step(s plan.Planned) {
 	steps := 0
-	v.updateModelAndRedraw(func(m *model) { m.startStep(s, time.Now()); steps = m.lastStepNumber() })
+	v.updateModelAndRedraw(func(m *model) { m.startStep(s); steps = m.lastStepNumber() })
 	v.printLine("step %2d/%d  %s%s", s.Number, steps, v.timeOfDay(), s.Title)
 }
 
 // Acting shows the action that begins. In verbose or non-interactive mode it also prints it.
 func (v *View) Acting(a reconcile.Action) {
 	title := ""
-	v.updateModelAndRedraw(func(m *model) { m.startAction(a, time.Now()); title = m.step.Title })
+	v.updateModelAndRedraw(func(m *model) { m.startAction(a); title = m.step.Title })
 	// The only action of a step has the step's title, which was printed just before.
 	if (v.cfg.Verbose || !v.interactive) && describeAction(a) != title {
 		v.printLine("            %s", describeAction(a))
@@ -318,11 +318,13 @@ func (v *View) Awaiting(w roll.Wait) {
 	}
 }
 
-// Estimated shows the time that the rest of the step will take.
-func (v *View) Estimated(left time.Duration) {
+// Estimated shows the time that is left, and the title of the current step, which changes with the limit.
+func (v *View) Estimated(current plan.Planned, left runstate.TimeLeft) {
 	v.updateModelAndRedraw(func(m *model) {
-		stage := m.currentStage()
-		m.estimate = estimate{time.Now(), left, stage.total - stage.replaced}
+		m.left = left
+		if current.Number == m.step.Number {
+			m.step.Title = current.Title
+		}
 	})
 }
 

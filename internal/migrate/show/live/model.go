@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
@@ -25,9 +24,9 @@ type model struct {
 	began           time.Time // of the pass, which an earlier process may have begun
 	stages          []stageProgress
 	// step is zero until one begins, and done is the number of the last step before it.
-	step     plan.Planned
-	done     int
-	estimate estimate
+	step plan.Planned
+	done int
+	left runstate.TimeLeft
 
 	action     reconcile.Action   // zero between actions
 	replacing  []reconcile.Action // replacements in progress, oldest first
@@ -58,19 +57,19 @@ func (m *model) startPass(cfg Config, pass runstate.Pass, now time.Time) {
 	}); ok {
 		m.began = first.Time
 	}
-	m.step, m.done, m.estimate = plan.Planned{}, 0, estimate{}
+	m.step, m.done, m.left = plan.Planned{}, 0, runstate.TimeLeft{}
 	if pass.Done < len(pass.Steps) {
 		m.done = pass.Steps[pass.Done].Number - 1
 	}
 }
 
-func (m *model) startStep(s plan.Planned, now time.Time) {
-	m.step, m.done, m.estimate = s, s.Number-1, estimate{now, plannedTime(s), m.inTurn(s.Cost.Replaced)}
-	m.startAction(reconcile.Action{}, now)
+func (m *model) startStep(s plan.Planned) {
+	m.step, m.done = s, s.Number-1
+	m.startAction(reconcile.Action{})
 }
 
 // startAction shows an action in place of the one before. Only replacements overlap.
-func (m *model) startAction(a reconcile.Action, now time.Time) {
+func (m *model) startAction(a reconcile.Action) {
 	if !isReplacement(a) || len(m.replacing) == 0 {
 		m.action, m.lastOutput, m.kopsRuns, m.waiting, m.replacing = a, "", false, "", nil
 	}
@@ -81,24 +80,12 @@ func (m *model) startAction(a reconcile.Action, now time.Time) {
 	case a.Manual: // Muster does not count the nodes that the operator replaces
 		stage.total = 0
 	case a.Roll != nil && !m.step.ID.IsCanary(): // the plan knows neither of autoscaling nor of what an earlier process has replaced
-		nodes := len(a.Roll.Expected)
-		stage.total = stage.replaced + nodes
-		if planned := m.step.Cost.Replaced; planned > 0 {
-			m.estimate = estimate{now, plannedTime(m.step) / time.Duration(planned) * time.Duration(nodes), m.inTurn(nodes)}
-		}
+		stage.total = stage.replaced + len(a.Roll.Expected)
 	}
 }
 
 // isReplacement reports whether an action replaces a node, or launches a canary for that.
 func isReplacement(a reconcile.Action) bool { return a.Replaces > 0 || runstate.IsCanaryLaunch(a.ID) }
-
-// inTurn returns how many of the current step's replacements end one after the other. Workers that are launched together end together.
-func (m *model) inTurn(nodes int) int {
-	if m.step.ID.Replaces() == cluster.RoleNode && !m.operatorApplies && m.problem.ReplacedByMuster().LaunchesAnyTogether() {
-		return 1
-	}
-	return nodes
-}
 
 // currentStage returns the stage of the current step, or one that is not shown.
 func (m *model) currentStage() *stageProgress {

@@ -78,37 +78,22 @@ func rollbackStages(steps []plan.Planned) (all []Stage) {
 	return all
 }
 
-// An estimate is the time that a step had left at one moment.
-type estimate struct {
-	at   time.Time
-	left time.Duration
-	// nodes is how many replacements that time was for; 0 if it is unknown.
-	nodes int
-}
-
-func plannedTime(s plan.Planned) time.Duration { return time.Duration(s.Cost.Minutes) * time.Minute }
-
-// remaining counts down, but by no more than one replacement takes: a blocked drain brings the end no nearer.
-func (e estimate) remaining(now time.Time) time.Duration {
-	return e.left - min(now.Sub(e.at), e.left/time.Duration(max(e.nodes, 1)))
-}
-
 // describeTimeLeft says how long the pass will take without the operator's waits, and when it next needs an approval.
 func (m *model) describeTimeLeft(now time.Time) string {
-	left, untilApproval := m.estimate.remaining(now), time.Duration(-1)
-	for _, s := range m.pass.Steps {
-		if s.Number <= max(m.step.Number, m.done) {
-			continue
-		}
-		if s.NeedsApproval && untilApproval < 0 {
-			untilApproval = left
-		}
-		left += plannedTime(s)
+	left := m.left.At(now)
+	if left.Minutes == 0 {
+		return ""
 	}
-	minutes := func(d time.Duration) string { return humanize.Minutes(max(int(d.Round(time.Minute).Minutes()), 1)) }
-	text := "About " + minutes(left) + " left."
-	if untilApproval >= 0 && m.waiting == "" {
-		text += " The next approval is due in about " + minutes(untilApproval) + "."
+
+	backup := ""
+	if m.problem.AwaitsBackup(m.step) {
+		backup = left.DescribeBackup()
 	}
+
+	text := "About " + humanize.Minutes(left.Minutes) + " left" + backup + "."
+	if left.ApprovalStep > 0 && m.waiting == "" {
+		text += " The next approval is due in about " + humanize.Minutes(left.ApprovalMinutes) + "."
+	}
+
 	return text
 }

@@ -337,6 +337,9 @@ func (b *builder) addNote(e journal.Entry, d journal.NoteDetail) error {
 	if e.Result == runstate.ResultStoppingPods {
 		return nil // only the journal lists each pod
 	}
+	if e.Result == runstate.ResultWait {
+		return nil // it is for the status
+	}
 	if e.Result == runstate.ResultDecisions {
 		return decodeDetail(e, b.addDecisions)
 	}

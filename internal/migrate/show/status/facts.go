@@ -89,6 +89,9 @@ func (v View) StepRows() (rows runstate.Rows) {
 	}
 
 	rows.Add("Working on", v.openActions()...)
+	if w := st.WaitsFor; w.What != "" {
+		add("Waiting for", w.What+", since "+v.Ago(w.Since))
+	}
 	add("Nodes", v.rollProgress())
 	if end := v.SoakEnd(); !end.IsZero() {
 		rows.AddAdvice("Soak", v.describeSoak(end), "to end it now: "+v.Commands.EndSoak().String())
@@ -99,6 +102,7 @@ func (v View) StepRows() (rows runstate.Rows) {
 	if !v.Stop.Urgent { // the check may not hold any more
 		add("Last passed", v.lastVerified())
 	}
+	add("Time left", st.TimeLeft.String())
 	if v.Rollback != nil {
 		add("Rollback", v.Rollback.Summary())
 	}
