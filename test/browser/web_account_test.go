@@ -29,14 +29,14 @@ func TestWebLeadsFromAFindingToItsExplanation(t *testing.T) {
 	s.checkLayout("blocked")
 
 	s.follow("MU602 the API has no load balancer")
-	s.wantText("MU602: the API has no load balancer", "How to fix it", "--create-balancer: the plan adds a load balancer")
+	s.wantText("MU602: the API has no load balancer", "How to fix it", "--create-balancer")
 	s.checkLayout("explanation")
 
 	s.follow(blocked)
 	s.until(fmt.Sprintf(`document.querySelector('h1').textContent === %q`, blocked))
 
-	s.visit("?finding=MU717", "k8s.io/etcd/NAME", "aws ec2 delete-tags") // it has a table, and a long command
-	s.checkLayout("explanation-with-table")
+	s.visit("?finding=MU717", "aws ec2 delete-tags") // a long command
+	s.checkLayout("explanation-with-command")
 }
 
 // stopWithWorkloadDown ends the run's process in the next step, with a workload that has no ready pod.

@@ -140,6 +140,6 @@ func (i id) putLink(p *page.Page, label, target string) {
 	case findingID.FindString(target) == finding:
 		p.Put(`<a href="%s">%s</a>`, i.findingHref(finding), label)
 	default:
-		p.Put(`%s <span class="soft">in %s</span>`, label, path.Join("docs/findings", target))
+		p.Put(`%s <span class="soft">(see %s)</span>`, label, path.Join("docs/findings", target))
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	tag          = regexp.MustCompile(`<span class="soft">in [^<]*</span>|<[^>]*>`)
+	tag          = regexp.MustCompile(`<span class="soft">[^<]*</span>|<[^>]*>`)
 	markdownOnly = regexp.MustCompile("(?m)\\]\\([^)]*\\)|^```.*|^\\d\\. ")
 	word         = regexp.MustCompile(`\w+`)
 	preformatted = regexp.MustCompile(`(?s)<pre>.*?</pre>|<code>.*?</code>`)
