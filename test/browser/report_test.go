@@ -103,21 +103,12 @@ func TestAReportFitsOnAPhone(t *testing.T) {
 	}
 }
 
-// brokenWords are the words in the table of runs that stand on two lines.
-const brokenWords = `[...document.querySelectorAll('td[data-label=by], td[data-label=muster]')].filter(td => td.firstChild).flatMap(td => [...td.textContent.matchAll(/\w+/g)].filter(m => {
-	const r = new Range();
-	r.setStart(td.firstChild, m.index);
-	r.setEnd(td.firstChild, m.index + m[0].length);
-	return r.getClientRects().length > 1;
-}).map(m => m[0]))`
-
-func TestALongReasonBreaksNoNameBesideIt(t *testing.T) {
+func TestTheReasonOfAProcessHasTheWidthOfThePage(t *testing.T) {
 	s := open(t, start(t), stopped(t).HTML())
-	s.setScreen(900, "light", "screen")
+	s.setScreen(768, "light", "screen")
 	s.do(chromedp.Navigate(s.url))
-	eval[any](s, `document.querySelector('main > table td[data-label=result]').append(' and so on'.repeat(200))`)
-	if got := eval[[]string](s, brokenWords); len(got) > 0 {
-		t.Errorf("broken: %q", got)
+	if got := eval[int](s, `document.querySelector('#processes li > p:last-child').clientWidth`); got < 600 {
+		t.Errorf("it is %d pixels wide", got)
 	}
 }
 

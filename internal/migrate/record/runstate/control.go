@@ -17,6 +17,8 @@ import (
 type Control struct {
 	// Paused stops the run before the next action; nil if it is not paused.
 	Paused *Request `json:"paused,omitempty"`
+	// EndedPauses are the earlier pauses, oldest first. The journal lacks those that no process has seen.
+	EndedPauses []EndedPause `json:"endedPauses,omitempty"`
 	// Abort makes the run remove its temporary changes and end.
 	Abort *Request `json:"abort,omitempty"`
 	// Approvals are the stored approvals; see [Control.Approve].
@@ -29,6 +31,12 @@ type Control struct {
 	Soak *SoakRequest `json:"soak,omitempty"`
 	// Fleet is set by a fleet that limits the nodes away in all its clusters together.
 	Fleet *FleetShare `json:"fleet,omitempty"`
+}
+
+// An EndedPause has been ended, or replaced by another pause.
+type EndedPause struct {
+	Request
+	Ended time.Time `json:"ended"`
 }
 
 // FleetShare is a cluster's part of a fleet's --max-nodes-away.
@@ -121,7 +129,13 @@ func UpdateControl(ctx context.Context, s store.Store, cluster, id string, chang
 		if err != nil {
 			return nil, err
 		}
+
+		pause := c.Paused
 		change(&c)
+		if pause != nil && c.Paused != pause {
+			c.EndedPauses = append(c.EndedPauses, EndedPause{*pause, time.Now().UTC().Truncate(time.Second)})
+		}
+
 		data, err := json.Marshal(c)
 		return append(data, '\n'), err
 	})

@@ -191,15 +191,6 @@ func (m Migration) shell() shell.Target {
 	return shell.Target{Name: m.Cluster}
 }
 
-// OutageVerb returns the command of Muster to type during an outage. Unless the journal shows that the
-// outage was overdue, that is status, which asks the cloud whether it has ended.
-func (m Migration) OutageVerb() string {
-	if !m.Outage.IsOverdue(m.Ended) || slices.ContainsFunc(m.Rollback, func(r Rollback) bool { return r.WhyImpossible != "" }) {
-		return "status"
-	}
-	return "rollback"
-}
-
 func (m Migration) describeStepStatus(s MigrationStep) string {
 	switch {
 	case s.Status == StepNotBegun:

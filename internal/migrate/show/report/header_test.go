@@ -118,6 +118,7 @@ func TestRequestsHaveTheTimeAtWhichTheyWereMade(t *testing.T) {
 		}
 
 		request(-9, func(c *runstate.Control, r runstate.Request) { c.Paused = &r })
+		request(-8, func(c *runstate.Control, _ runstate.Request) { c.Paused = nil })
 		request(-7, func(c *runstate.Control, r runstate.Request) {
 			c.Soak = &runstate.SoakRequest{Seconds: 120, Request: r}
 		})
@@ -125,7 +126,7 @@ func TestRequestsHaveTheTimeAtWhichTheyWereMade(t *testing.T) {
 
 		w := (&journalWriter{t: t, by: "ada@host"}).begun()
 		wantIn(t, formats(w.report(control)),
-			"grace@host: paused the run: CHG-7 (no process has acted on it)",
+			"grace@host: paused the run: CHG-7 (no process has acted on it; ended 2026-11-01 11:52:00)",
 			"grace@host: set --soak 2m: CHG-7",
 			"grace@host: approved step 2 (narrow): CHG-7 (no process has acted on it)")
 

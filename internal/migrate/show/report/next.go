@@ -31,13 +31,12 @@ func (m Migration) describeNext() string {
 	v := *m.View
 	v.NoAges = m.NoAges
 
-	rows := v.OutageRows()
+	var paragraphs []string
 	if v.HasUnwatchedOutage(v.RunState) {
-		rows.AddAdvice("", "to ask the cloud whether it has ended: "+v.Commands.Status().String())
+		paragraphs = append(paragraphs, "No process follows the API's outage, so it may have ended. First ask the cloud: "+v.Commands.Status().String())
 	}
 
-	var paragraphs []string
-	for _, text := range []string{v.Stop.String(), v.Workloads().String(), rows.String(), v.Suggestions().String()} {
+	for _, text := range []string{v.Stop.String(), v.Workloads().String(), v.OutageRows().String(), v.Suggestions().String()} {
 		if text != "" {
 			paragraphs = append(paragraphs, text)
 		}

@@ -107,7 +107,7 @@ func (m Migration) renderRollbacks(p *page.Page) {
 
 // renderProcesses renders a list, since a table would leave no room for why a process has ended.
 func (m Migration) renderProcesses(p *page.Page) {
-	p.Put("<h2>Processes</h2>\n<ol>\n")
+	p.Put("<h2>Processes</h2>\n<ol id=\"processes\">\n")
 	for _, r := range m.Runs {
 		result := "no result is recorded, so it is still running or was killed"
 		if r.Result != "" {

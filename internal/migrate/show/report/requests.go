@@ -47,9 +47,22 @@ func requestsIn(c runstate.Control) (all []storedRequest) {
 		all = append(all, r)
 	}
 
-	if c.Paused != nil {
-		all = append(all, newRequest("paused the run", "paused "+c.Paused.String(), *c.Paused))
+	for _, a := range c.WithoutBackup {
+		r := newRequest("allowed step "+a.Step+" without a usable backup of etcd", "", a.Request)
+		r.Direction, r.Step, r.PickedUp = journal.Forward, a.Step, a.At // no note says when a process has read it
+		all = append(all, r)
 	}
+
+	pauses := c.EndedPauses
+	if c.Paused != nil {
+		pauses = append(slices.Clone(pauses), runstate.EndedPause{Request: *c.Paused})
+	}
+	for _, pause := range pauses {
+		r := newRequest("paused the run", "paused "+pause.String(), pause.Request)
+		r.Ended = pause.Ended
+		all = append(all, r)
+	}
+
 	if c.Abort != nil {
 		all = append(all, newRequest("requested an abort", "abort requested "+c.Abort.String(), *c.Abort))
 	}
