@@ -76,6 +76,8 @@ func (a *appSetup) migrateRoughly(seed int) (reconcile.Result, *trace) {
 }
 
 func TestHealthyWorkloadsStopNoMigration(t *testing.T) {
+	t.Cleanup(func() { wantNineOfTenDown(t) })
+
 	forEachSeed(t, healthySeeds, func(t *testing.T, seed int) {
 		a := setupWithApps(t, healthyCluster(seed))
 		if seed%7 == 4 && !a.noSurge {
@@ -83,6 +85,7 @@ func TestHealthyWorkloadsStopNoMigration(t *testing.T) {
 			return
 		}
 		a.addHazard(seed)
+		checkAnnounced := a.announceDowntime()
 
 		result, progress := a.migrateRoughly(seed)
 
@@ -94,6 +97,8 @@ func TestHealthyWorkloadsStopNoMigration(t *testing.T) {
 		a.checkEnded(runstate.EndedDone, result, progress)
 		a.checkMoves(progress, agreed...)
 		a.checkNothingIsOver(progress)
+		checkAnnounced(progress)
+		a.checkReportedOutages(progress)
 	})
 }
 
