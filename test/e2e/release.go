@@ -21,5 +21,6 @@ var OutsideTheSuite = []Described{
 	{"terraform-printed-1", "A cluster that OpenTofu manages migrates by the commands that Muster prints."},
 	{"trial-1", "The commands of `muster trial` create, migrate and delete a copy of a cluster."},
 	{"webhook-1", "A cluster with one control-plane node migrates, although a webhook has to admit Cilium's pods."},
+	{"soak-4", "A cluster with four workers migrates, although an application crashes 30 seconds after each start on a new worker."},
 	{"one-replica-1", "A Deployment's only pod answers every request while its worker is replaced."},
 }
