@@ -98,5 +98,5 @@ func (p *Problem) estimateWorkerRollback(w RollbackWorkers) (canaries, rest time
 	}
 	turns := time.Duration(w.Migrated) * time.Minute / limit.WorkersPerMinute
 
-	return canaries, time.Duration(max(otherBatches, 1))*perBatch + max(turns, time.Duration(w.Returning)*limit.PerReturningWorker) + waits
+	return canaries, time.Duration(max(otherBatches, 1))*perBatch + turns + waits
 }

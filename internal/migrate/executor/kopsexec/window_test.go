@@ -2,7 +2,9 @@ package kopsexec_test
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -163,15 +165,24 @@ func TestUntilPausesInTimeAndTheStatusKnowsWhatFollows(t *testing.T) {
 	}
 }
 
-func TestUntilPausesARollThatOverrunsItsEstimate(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w := newWindowRun(t, 3, 0)
-		time.AfterFunc(10*time.Minute, func() { w.request(func(c *runstate.Control) { c.Soak = &runstate.SoakRequest{Seconds: 7200} }) })
+// pauseInALongSoak makes the soak longer than the window, once the workers' roll has begun.
+func pauseInALongSoak(t *testing.T, workers int) {
+	w := newWindowRun(t, workers, 0)
+	time.AfterFunc(10*time.Minute, func() { w.request(func(c *runstate.Control) { c.Soak = &runstate.SoakRequest{Seconds: 7200} }) })
 
-		if result := w.runUntil(time.Now().Add(25 * time.Minute)); result.StepID != plan.StepRollWorkers || result.ExtraInstances != 3 {
-			t.Fatalf("got %+v; want a pause in the soak", result)
-		}
-		w.rollBackInTime()
-	})
+	window := 20*time.Minute + w.file.Problem.Soak()*6/5
+	if result := w.runUntil(time.Now().Add(window)); result.StepID != plan.StepRollWorkers || result.ExtraInstances != workers {
+		t.Fatalf("got %+v; want a pause in the soak", result)
+	}
+
+	w.rollBackInTime()
+}
+
+func TestUntilPausesARollThatOverrunsItsEstimate(t *testing.T) {
+	for _, workers := range append(slices.Sorted(maps.Keys(largeWindows)), 3) {
+		t.Run(fmt.Sprint(workers, "-workers"), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) { pauseInALongSoak(t, workers) })
+		})
+	}
 }

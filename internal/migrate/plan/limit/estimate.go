@@ -37,8 +37,8 @@ const (
 	// PerRollbackBatch is the time of one batch in a group with a limit.
 	PerRollbackBatch = 335 * time.Second
 	// ReturnPods is what the pods that have moved need to return to old workers that still run. Each of those adds PerReturningWorker.
-	ReturnPods         = 2 * time.Minute
-	PerReturningWorker = 5 * time.Second
+	ReturnPods         = 150 * time.Second
+	PerReturningWorker = time.Second
 )
 
 // Progress is how far the replacement of one instance group has got.
