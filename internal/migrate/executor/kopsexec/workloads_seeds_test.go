@@ -119,6 +119,7 @@ func (a *appSetup) rollBackDuringSoak(d dice) {
 	a.checkLimits(progress)
 	a.checkNothingIsLeft()
 	a.checkNoInstanceIsLeftOver()
+	a.checkReportedOutages(progress)
 }
 
 // agreeToLackOfRoom continues in a full cluster without a surge, which cannot drain a node with two members of a quorum unless the operator
