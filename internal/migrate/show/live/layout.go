@@ -79,10 +79,14 @@ func (m *model) actionRows(width int) []row {
 	if action == m.step.Title {
 		action = ""
 	}
+	output := m.lastOutput
+	if m.isSoaking() { // it is about a move that has ended
+		output = ""
+	}
 	return slices.Concat(
 		paragraph(width, " ", bold, fmt.Sprintf("Step %d of %d: %s", m.step.Number, m.lastStepNumber(), m.step.Title)),
 		paragraph(width, "   ", plain, action),
-		paragraph(width, "   ", plain, m.lastOutput))
+		paragraph(width, "   ", plain, output))
 }
 
 func (m *model) lastStepNumber() int {

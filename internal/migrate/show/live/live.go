@@ -99,6 +99,10 @@ const redrawInterval = 500 * time.Millisecond
 
 // Run reads keys and redraws until ctx ends. It always returns nil.
 func (v *View) Run(ctx context.Context) error {
+	var reporting sync.WaitGroup
+	reporting.Go(func() { v.reportSlowStart(ctx) })
+	defer reporting.Wait()
+
 	if !v.interactive {
 		<-ctx.Done()
 		return nil
@@ -129,6 +133,27 @@ func (v *View) Run(ctx context.Context) error {
 	v.stopped, v.keyboard = true, nil
 	v.screen.Clear()
 	return nil
+}
+
+// slowStart is how often the view says that the run has not begun yet.
+const slowStart = 30 * time.Second
+
+// reportSlowStart prints a line now and then until the run begins, before which nothing is drawn.
+func (v *View) reportSlowStart(ctx context.Context) {
+	for waited := slowStart; ; waited += slowStart {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(slowStart):
+		}
+
+		hasBegun := false
+		v.updateModelAndRedraw(func(m *model) { hasBegun = !m.began.IsZero() })
+		if hasBegun {
+			return
+		}
+		v.printLine("Taking the lock and reading the run ... %s", humanize.Duration(waited))
+	}
 }
 
 func (v *View) useKeyboard(keys *keyboard.Keyboard) {
