@@ -63,7 +63,7 @@ func lostFields(t testing.TB, released, today string) []string {
 }
 
 // rewordable matches the paths of free text that a command composes itself, and does not read from a stored file.
-var rewordable = regexp.MustCompile(`^\.(rollback\[\d+\]\.titles\[\d+\]|stop\.(first|details\[\])|approvalPrompt\.(checkFirst\[\]|downtime\.description))$`)
+var rewordable = regexp.MustCompile(`^\.(next\.title|rollback(Now|\[\d+\])?\.titles\[\d+\]|stop\.(first|details\[\])|approvalPrompt\.(checkFirst\[\]|downtime\.description))$`)
 
 // sentenceLists are the arrays of such text whose length may change too.
 var sentenceLists = []string{".stop.details", ".approvalPrompt.checkFirst"}

@@ -42,13 +42,16 @@ func checkRunKilledInSurge(w *workdir) {
 	}
 
 	status := w.runAsReleased("muster status -o json", "run-migrate")
-	w.keepsValues("run-migrate/status.json", status, ".stop.cluster", ".stop.urgent") // released pods are urgent
+	// Released pods are urgent, and the successor of the worker that was being drained counts.
+	w.keepsValues("run-migrate/status.json", status, ".stop.cluster", ".stop.urgent", ".rollback.replaces.workers")
+	w.contains(status, `"workers": 2`)
 	w.keepsProgress("run-migrate/status.txt", path.Base(surgeRun))
 	w.contains(status, `"cluster": "pods-released"`)
 	w.contains(w.runAsReleased("muster status", "run-migrate"), "shop/payments-55b45d887d-sqcbv", "shop/muster-trial-eb739f754a")
 
 	w.keepsMoments(surgeRun, atStop)
 	w.contains(w.runAsReleased("muster status", atStop), "--ignore-pod shop/statefulset/legacy", "--ignore-pod shop/deployment/reports", "ErrImagePull")
+	w.contains(w.runAsReleased("muster status -o json", atStop), "replace the other workers, up to 3 at a time") // the operator has raised the limit
 
 	w.advanceStore(atApproval)
 	w.keepsValues(atApproval+"/status.json", w.runAsReleased("muster status -o json", atApproval))
