@@ -23,7 +23,7 @@ const (
 
 // A prompt is the last screen before a migration starts: the plan, and below it all that the operator consents to.
 type prompt struct {
-	plan string
+	planText string
 	// shown are the cautions that fit on the screen, the most severe last, and above those that do not.
 	shown []fittedCaution
 	above []caution
@@ -40,7 +40,7 @@ type fittedCaution struct {
 
 // newPrompt fits a plan and its cautions into some rows.
 func newPrompt(planText string, cautions []caution, width, rows int) prompt {
-	p := prompt{plan: planText, width: width}
+	p := prompt{planText: planText, width: width}
 	slices.SortStableFunc(cautions, func(a, b caution) int {
 		return cmp.Compare(slices.Index(audit.Severities(), b.severity), slices.Index(audit.Severities(), a.severity))
 	})
@@ -81,7 +81,7 @@ func (p *prompt) addToPlan(text string) bool {
 		return false
 	}
 
-	p.plan, p.free = p.plan+text, p.free-rows
+	p.planText, p.free = p.planText+text, p.free-rows
 	return true
 }
 
@@ -107,7 +107,7 @@ func (p prompt) printOmitted(w io.Writer) {
 }
 
 func (p prompt) print(w io.Writer) {
-	fmt.Fprintf(w, "\n%s\nBEFORE YOU START\n", p.plan)
+	fmt.Fprintf(w, "\n%s\nBEFORE YOU START\n", p.planText)
 	if len(p.above) > 0 {
 		fmt.Fprintf(w, "  - %s above the plan. Scroll up to read them all.\n", console.Count(len(p.above), "more warning is", "more warnings are"))
 	}

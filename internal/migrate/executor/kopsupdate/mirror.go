@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/bootprobe"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 var imageLine = regexp.MustCompile(`^[ -]*image: *"?([^\s"]+)`)
@@ -45,7 +46,8 @@ func (p Previewed) checkMirror(ctx context.Context, unknown string, logf func(st
 		return nil
 	}
 
-	const orAccept = "if the registry has all images, accept " + audit.MirrorNeedsAssets + " with --accept; see: muster explain " + audit.MirrorNeedsAssets
+	explain := shell.Command("muster explain %s", audit.MirrorNeedsAssets)
+	orAccept := fmt.Sprintf("if the registry has all images, accept %s with --accept; see: %s", audit.MirrorNeedsAssets, explain)
 	if unknown == "" {
 		if err := p.pullNewImages(ctx, logf); err != nil {
 			return fmt.Errorf("%w\n%s", err, orAccept)
