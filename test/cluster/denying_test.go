@@ -27,6 +27,9 @@ var (
 	reads  = regexp.MustCompile(`^(GET |HEAD |Describe|Get|List)`)
 )
 
+// asDryRun follows the name of a call that only tests a permission.
+const asDryRun = " as a dry run"
+
 // unauthorized is an error of EC2's, in the form that its SDK reads (aws-sdk-go-v2, aws/protocol/ec2query/error_utils.go).
 const unauthorized = `<Response><Errors><Error><Code>UnauthorizedOperation</Code><Message>You are not authorized to perform this operation</Message></Error></Errors></Response>`
 
@@ -51,7 +54,7 @@ func startDenyingAWS(t *testing.T, aws string, denies func(call string) bool) *d
 			call = string(m[1])
 		}
 		if bytes.Contains(body, []byte("DryRun=true")) {
-			call += " as a dry run"
+			call += asDryRun
 		}
 		if _, target, ok := strings.Cut(r.Header.Get("X-Amz-Target"), "."); ok { // the JSON protocol of EventBridge and SQS
 			call = target

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
@@ -17,7 +18,7 @@ import (
 func TestMigrationBeginsWithAPreviewOfKops(t *testing.T) {
 	fixture.UseRealKops(t)
 	s := newMigration(t, "gossip-1.35")
-	readOnly := startDenyingAWS(t, s.aws, func(call string) bool { return !reads.MatchString(call) })
+	readOnly := startDenyingAWS(t, s.aws, func(call string) bool { return !reads.MatchString(call) && !strings.HasSuffix(call, asDryRun) })
 	kubeconfig, err := os.ReadFile(os.Getenv("KUBECONFIG"))
 	if err != nil {
 		t.Fatal(err)
