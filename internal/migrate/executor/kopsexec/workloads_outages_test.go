@@ -60,7 +60,17 @@ func (a *appSetup) checkReportedOutages(progress *trace) {
 		}
 
 		// Such a workload also goes down while no roll watches, and Muster can then only estimate.
-		failsByItself := w.Fault != "" || w.RolloutEvery > 0 || w.Autoscaler != nil || w.Key() == a.disturbed
+		failsByItself := w.Fault != "" || w.RolloutEvery > 0 || w.Autoscaler != nil || w.Key() == a.disturbed ||
+			strings.Contains(a.apps.History(w.Key()), "by somebody else")
+
+		// No observation may fall between two outages, and Muster then estimates that they are one.
+		joined := joinCloseOutages(want)
+		agreesIfJoined := func(reported runstate.WorkloadOutage) bool {
+			return reported.Estimated && slices.ContainsFunc(joined, func(o workloadtest.Outage) bool { return outagesAgree(reported, o) })
+		}
+		if len(got) == len(joined) && len(joined) < len(want) && slices.ContainsFunc(got, agreesIfJoined) {
+			want = joined
+		}
 
 		for _, outage := range got {
 			isRecorded := slices.ContainsFunc(want, func(o workloadtest.Outage) bool { return outagesAgree(outage, o) })
@@ -77,6 +87,19 @@ func (a *appSetup) checkReportedOutages(progress *trace) {
 			}
 		}
 	}
+}
+
+// joinCloseOutages makes one outage of those that follow each other within one observation.
+func joinCloseOutages(outages []workloadtest.Outage) (joined []workloadtest.Outage) {
+	for _, o := range outages {
+		if last := len(joined) - 1; last >= 0 && o.From.Sub(joined[last].To) <= oneObservation {
+			joined[last].To = o.To
+			continue
+		}
+		joined = append(joined, o)
+	}
+
+	return joined
 }
 
 func outagesAgree(reported runstate.WorkloadOutage, recorded workloadtest.Outage) bool {
