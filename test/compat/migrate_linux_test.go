@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/change/shown"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/drain"
-	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
+	"github.com/muster-dev/muster/internal/migrate/executor/check/etcdguard"
 	"github.com/muster-dev/muster/internal/migrate/plan/imagepin"
 	"github.com/muster-dev/muster/internal/migrate/tool/download"
 	"github.com/muster-dev/muster/internal/shell"

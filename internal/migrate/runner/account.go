@@ -15,8 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
 	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/executor/keptedits"
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/keptedits"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/shell"
 )

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
-	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/kopsupdate"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/loadbalancer"
 )
 
 // checkRecords reads what the run keeps beside its journal, so that a damaged file does not stop it halfway.

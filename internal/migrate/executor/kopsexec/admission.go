@@ -11,9 +11,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/executor/endpointcheck"
-	"github.com/muster-dev/muster/internal/migrate/executor/podnetwork"
-	"github.com/muster-dev/muster/internal/migrate/executor/probepod"
+	"github.com/muster-dev/muster/internal/migrate/executor/check/endpointcheck"
+	"github.com/muster-dev/muster/internal/migrate/executor/check/podnetwork"
+	"github.com/muster-dev/muster/internal/migrate/executor/check/probepod"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 )
 

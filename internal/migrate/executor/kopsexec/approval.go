@@ -9,10 +9,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
-	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
+	"github.com/muster-dev/muster/internal/migrate/executor/check/webhookcheck"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/executor/webhookcheck"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/floatingip"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/floatingip"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/kopshook"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"

@@ -16,9 +16,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/drain"
-	"github.com/muster-dev/muster/internal/migrate/executor/replace"
-	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
+	"github.com/muster-dev/muster/internal/migrate/executor/check/rollout"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/replace"
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )

@@ -10,10 +10,10 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/change/shown"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
-	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
+	"github.com/muster-dev/muster/internal/migrate/executor/check/webhookcheck"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/executor/webhookcheck"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/kopsupdate"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 

@@ -5,13 +5,13 @@ import (
 	"maps"
 
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
+	"github.com/muster-dev/muster/internal/migrate/executor/check/podnetwork"
 	"github.com/muster-dev/muster/internal/migrate/executor/karpenterexec"
-	"github.com/muster-dev/muster/internal/migrate/executor/keptedits"
-	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
-	"github.com/muster-dev/muster/internal/migrate/executor/podnetwork"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/executor/temporarypolicy"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/floatingip"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/keptedits"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/loadbalancer"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/temporarypolicy"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
-	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/floatingip"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/replace"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 

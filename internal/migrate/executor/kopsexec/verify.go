@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/executor/keptedits"
-	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
-	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/keptedits"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/loadbalancer"
+	"github.com/muster-dev/muster/internal/migrate/executor/step/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )

@@ -3,8 +3,8 @@ package step
 import (
 	"context"
 
-	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
-	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
+	"github.com/muster-dev/muster/internal/migrate/executor/check/etcdguard"
+	"github.com/muster-dev/muster/internal/migrate/executor/check/rollout"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/executor/keyguard"
+	"github.com/muster-dev/muster/internal/migrate/executor/check/keyguard"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/migrate/tool/retry"
 )
