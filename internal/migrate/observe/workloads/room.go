@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	resourcehelper "k8s.io/component-helpers/resource"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
@@ -138,15 +139,8 @@ func exclusiveKeys(p *corev1.Pod) (keys []string) {
 
 // requestsOf returns what a pod takes of its node while it runs.
 func requestsOf(p *corev1.Pod) corev1.ResourceList {
-	total := corev1.ResourceList{corev1.ResourcePods: *resource.NewQuantity(1, resource.DecimalSI)}
-	for _, c := range p.Spec.Containers {
-		addResources(total, c.Resources.Requests)
-	}
-	for _, c := range p.Spec.InitContainers {
-		if c.RestartPolicy != nil { // a sidecar
-			addResources(total, c.Resources.Requests)
-		}
-	}
+	total := resourcehelper.PodRequests(p, resourcehelper.PodResourcesOptions{})
+	total[corev1.ResourcePods] = *resource.NewQuantity(1, resource.DecimalSI)
 
 	return total
 }

@@ -3,10 +3,11 @@ package workloads
 import (
 	"maps"
 	"slices"
-	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	schedulingcorev1 "k8s.io/component-helpers/scheduling/corev1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"k8s.io/klog/v2"
 )
 
 // requiredTerms returns the terms of the pod's required node affinity, of which a node has to match one; none if it has no such affinity.
@@ -37,55 +38,14 @@ func selectedKeys(p *corev1.Pod) []string {
 	return keys
 }
 
+// newNodeName stands for the name of a node that does not exist yet. It is no valid name, and the library would take an empty one for any.
+const newNodeName = "(new)"
+
 // selects reports whether a node passes the pod's nodeSelector and its required node affinity.
 func selects(p *corev1.Pod, name string, labels map[string]string) bool {
-	for key, want := range p.Spec.NodeSelector {
-		if value, has := labels[key]; !has || value != want {
-			return false
-		}
-	}
+	matches, _ := nodeaffinity.GetRequiredNodeAffinity(p).Match(&corev1.Node{Name: name, Labels: labels}) // an invalid term matches no node
 
-	terms := requiredTerms(p)
-	for _, term := range terms {
-		isEmpty := len(term.MatchExpressions)+len(term.MatchFields) == 0 // such a term matches no node
-		if !isEmpty && meetsAll(term.MatchExpressions, labels) && meetsAll(term.MatchFields, map[string]string{metav1.ObjectNameField: name}) {
-			return true
-		}
-	}
-
-	return len(terms) == 0
-}
-
-func meetsAll(requirements []corev1.NodeSelectorRequirement, values map[string]string) bool {
-	for _, r := range requirements {
-		if !meets(r, values) {
-			return false
-		}
-	}
-
-	return true
-}
-
-func meets(r corev1.NodeSelectorRequirement, values map[string]string) bool {
-	value, has := values[r.Key]
-	switch r.Operator {
-	case corev1.NodeSelectorOpIn:
-		return has && slices.Contains(r.Values, value)
-	case corev1.NodeSelectorOpNotIn:
-		return !has || !slices.Contains(r.Values, value)
-	case corev1.NodeSelectorOpExists:
-		return has
-	case corev1.NodeSelectorOpDoesNotExist:
-		return !has
-	}
-
-	number, err := strconv.ParseInt(value, 10, 64)
-	if err != nil || len(r.Values) != 1 {
-		return false
-	}
-	bound, err := strconv.ParseInt(r.Values[0], 10, 64)
-
-	return err == nil && (r.Operator == corev1.NodeSelectorOpGt && number > bound || r.Operator == corev1.NodeSelectorOpLt && number < bound)
+	return matches
 }
 
 // hasNodeNameOfTemplate reports whether the pod was created with its nodeName. A binding by the scheduler leaves that field without a manager.
@@ -99,24 +59,15 @@ func hasNodeNameOfTemplate(p *corev1.Pod) bool {
 	return false
 }
 
-func tolerates(t corev1.Toleration, taint corev1.Taint) bool {
-	hasEffect := t.Effect == "" || t.Effect == taint.Effect
-	hasKey := t.Key == "" || t.Key == taint.Key
-
-	return hasEffect && hasKey && (t.Operator == corev1.TolerationOpExists || t.Value == taint.Value)
-}
-
 // toleratesByKey ignores a toleration of all taints, which does not show that a node is meant for the pod.
 func toleratesByKey(tolerations []corev1.Toleration, taint corev1.Taint) bool {
-	return slices.ContainsFunc(tolerations, func(t corev1.Toleration) bool { return t.Key != "" && tolerates(t, taint) })
+	return slices.ContainsFunc(tolerations, func(t corev1.Toleration) bool {
+		return t.Key != "" && t.ToleratesTaint(klog.Background(), &taint, true)
+	})
 }
 
 func toleratesAll(tolerations []corev1.Toleration, taints []corev1.Taint) bool {
-	for _, taint := range taints {
-		if !slices.ContainsFunc(tolerations, func(t corev1.Toleration) bool { return tolerates(t, taint) }) {
-			return false
-		}
-	}
+	_, isUntolerated := schedulingcorev1.FindMatchingUntoleratedTaint(klog.Background(), taints, tolerations, nil, true)
 
-	return true
+	return !isUntolerated
 }

@@ -113,7 +113,7 @@ func (x *settingIndex) fitsAnyNewNode(p *corev1.Pod) bool {
 	}
 
 	for _, n := range x.nodes {
-		if selects(p, "", n.nextLabels) && toleratesAll(p.Spec.Tolerations, n.nextTaints) {
+		if selects(p, newNodeName, n.nextLabels) && toleratesAll(p.Spec.Tolerations, n.nextTaints) {
 			fits = true
 			break
 		}
@@ -132,7 +132,7 @@ func isPinned(p *corev1.Pod, n *nodeSettings) bool {
 		return false
 	}
 
-	return selects(p, n.Name, n.Labels) && !selects(p, "", n.renamedLabels)
+	return selects(p, n.Name, n.Labels) && !selects(p, newNodeName, n.renamedLabels)
 }
 
 // settings returns what the recorded pods rely on, sorted.

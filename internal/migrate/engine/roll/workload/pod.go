@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"k8s.io/klog/v2"
 
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
@@ -162,9 +163,7 @@ func isAboutToRestart(c corev1.ContainerStatus) bool {
 }
 
 func toleratesCordon(t corev1.Toleration) bool {
-	hasKey := t.Key == "" || t.Key == corev1.TaintNodeUnschedulable
-	hasEffect := t.Effect == "" || t.Effect == corev1.TaintEffectNoSchedule
-	return hasKey && hasEffect && t.Value == ""
+	return t.ToleratesTaint(klog.Background(), &corev1.Taint{Key: corev1.TaintNodeUnschedulable, Effect: corev1.TaintEffectNoSchedule}, false)
 }
 
 func (p *Pod) hasOwner() bool { return p.owner != health.Ref{} }
