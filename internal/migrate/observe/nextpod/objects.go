@@ -44,54 +44,13 @@ func (r *Reader) find(ctx context.Context, namespace string, object namedObject)
 
 // objectsOf returns the objects without which a pod does not start. A missing pull secret is no such object: the kubelet tries without it.
 func objectsOf(p *corev1.Pod) (all []namedObject) {
-	add := func(resource, name string, optional *bool) {
+	eachObject(p, func(resource, name string, optional *bool) {
 		object := namedObject{resource, name}
 		isOptional := optional != nil && *optional
 		if !isOptional && name != "" && !slices.Contains(all, object) {
 			all = append(all, object)
 		}
-	}
-
-	for _, v := range p.Spec.Volumes {
-		switch {
-		case v.ConfigMap != nil:
-			add(configMaps, v.ConfigMap.Name, v.ConfigMap.Optional)
-		case v.Secret != nil:
-			add(secrets, v.Secret.SecretName, v.Secret.Optional)
-		case v.PersistentVolumeClaim != nil:
-			add(claims, v.PersistentVolumeClaim.ClaimName, nil)
-		case v.Projected != nil:
-			for _, source := range v.Projected.Sources {
-				if source.ConfigMap != nil {
-					add(configMaps, source.ConfigMap.Name, source.ConfigMap.Optional)
-				}
-				if source.Secret != nil {
-					add(secrets, source.Secret.Name, source.Secret.Optional)
-				}
-			}
-		}
-	}
-
-	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
-		for _, source := range c.EnvFrom {
-			if source.ConfigMapRef != nil {
-				add(configMaps, source.ConfigMapRef.Name, source.ConfigMapRef.Optional)
-			}
-			if source.SecretRef != nil {
-				add(secrets, source.SecretRef.Name, source.SecretRef.Optional)
-			}
-		}
-
-		for _, variable := range c.Env {
-			source := variable.ValueFrom
-			if source != nil && source.ConfigMapKeyRef != nil {
-				add(configMaps, source.ConfigMapKeyRef.Name, source.ConfigMapKeyRef.Optional)
-			}
-			if source != nil && source.SecretKeyRef != nil {
-				add(secrets, source.SecretKeyRef.Name, source.SecretKeyRef.Optional)
-			}
-		}
-	}
+	})
 
 	// The Secrets Store CSI driver keeps a Secret only while a pod mounts its volume, which a CronJob does not between its runs.
 	for _, v := range p.Spec.Volumes {
@@ -101,4 +60,55 @@ func objectsOf(p *corev1.Pod) (all []namedObject) {
 	}
 
 	return all
+}
+
+// Uses reports whether a volume or a variable of a pod names an object, even as an optional one.
+func Uses(p *corev1.Pod, resource, name string) (uses bool) {
+	eachObject(p, func(r, n string, _ *bool) { uses = uses || r == resource && n == name })
+
+	return uses
+}
+
+// eachObject visits the objects that a pod's volumes and variables name.
+func eachObject(p *corev1.Pod, visit func(resource, name string, optional *bool)) {
+	for _, v := range p.Spec.Volumes {
+		switch {
+		case v.ConfigMap != nil:
+			visit(configMaps, v.ConfigMap.Name, v.ConfigMap.Optional)
+		case v.Secret != nil:
+			visit(secrets, v.Secret.SecretName, v.Secret.Optional)
+		case v.PersistentVolumeClaim != nil:
+			visit(claims, v.PersistentVolumeClaim.ClaimName, nil)
+		case v.Projected != nil:
+			for _, source := range v.Projected.Sources {
+				if source.ConfigMap != nil {
+					visit(configMaps, source.ConfigMap.Name, source.ConfigMap.Optional)
+				}
+				if source.Secret != nil {
+					visit(secrets, source.Secret.Name, source.Secret.Optional)
+				}
+			}
+		}
+	}
+
+	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
+		for _, source := range c.EnvFrom {
+			if source.ConfigMapRef != nil {
+				visit(configMaps, source.ConfigMapRef.Name, source.ConfigMapRef.Optional)
+			}
+			if source.SecretRef != nil {
+				visit(secrets, source.SecretRef.Name, source.SecretRef.Optional)
+			}
+		}
+
+		for _, variable := range c.Env {
+			source := variable.ValueFrom
+			if source != nil && source.ConfigMapKeyRef != nil {
+				visit(configMaps, source.ConfigMapKeyRef.Name, source.ConfigMapKeyRef.Optional)
+			}
+			if source != nil && source.SecretKeyRef != nil {
+				visit(secrets, source.SecretKeyRef.Name, source.SecretKeyRef.Optional)
+			}
+		}
+	}
 }

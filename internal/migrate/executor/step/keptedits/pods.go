@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
 )
 
 // noteStalePods stores which pods have started while an object lacked an edit that it has now.
@@ -57,70 +58,16 @@ func (k keeper) listPods(ctx context.Context, namespace string) ([]corev1.Pod, e
 func dependsOn(p corev1.Pod, o addondiff.Object) bool {
 	id := o.ID()
 	switch id.Kind {
-	case "ConfigMap", "Secret":
-		return slices.Contains(sourcesOf(p.Spec), source{id.Kind, id.Name})
+	case "ConfigMap":
+		return nextpod.Uses(&p, "configmaps", id.Name)
+	case "Secret":
+		return nextpod.Uses(&p, "secrets", id.Name)
 	case "ServiceAccount": // whose annotations a webhook may read
 		return p.Spec.ServiceAccountName == id.Name
 	}
 
 	owner := metav1.GetControllerOf(&p)
 	return owner != nil && owner.Kind == id.Kind && owner.Name == id.Name && o.UpdatesPodsOnDelete()
-}
-
-// A source is a ConfigMap or a Secret.
-type source struct{ kind, name string }
-
-// sourcesOf returns those of a pod's volumes and variables.
-func sourcesOf(spec corev1.PodSpec) (all []source) {
-	for _, v := range spec.Volumes {
-		switch {
-		case v.ConfigMap != nil:
-			all = append(all, source{"ConfigMap", v.ConfigMap.Name})
-		case v.Secret != nil:
-			all = append(all, source{"Secret", v.Secret.SecretName})
-		case v.Projected != nil:
-			all = append(all, sourcesOfProjection(v.Projected)...)
-		}
-	}
-
-	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
-		all = append(all, sourcesOfVariables(c)...)
-	}
-	return all
-}
-
-func sourcesOfProjection(volume *corev1.ProjectedVolumeSource) (all []source) {
-	for _, from := range volume.Sources {
-		switch {
-		case from.ConfigMap != nil:
-			all = append(all, source{"ConfigMap", from.ConfigMap.Name})
-		case from.Secret != nil:
-			all = append(all, source{"Secret", from.Secret.Name})
-		}
-	}
-	return all
-}
-
-func sourcesOfVariables(c corev1.Container) (all []source) {
-	for _, from := range c.EnvFrom {
-		switch {
-		case from.ConfigMapRef != nil:
-			all = append(all, source{"ConfigMap", from.ConfigMapRef.Name})
-		case from.SecretRef != nil:
-			all = append(all, source{"Secret", from.SecretRef.Name})
-		}
-	}
-
-	for _, variable := range c.Env {
-		switch from := variable.ValueFrom; {
-		case from == nil:
-		case from.ConfigMapKeyRef != nil:
-			all = append(all, source{"ConfigMap", from.ConfigMapKeyRef.Name})
-		case from.SecretKeyRef != nil:
-			all = append(all, source{"Secret", from.SecretKeyRef.Name})
-		}
-	}
-	return all
 }
 
 // hasStartedSince reports whether a pod was created since a time, or one of its containers has started since then.
