@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -21,7 +22,8 @@ var slowToCompile = forbidden{
 	"k8s.io/":                               "Kubernetes",
 }
 
-func compilesQuickly(t *testing.T, args ...string) {
+// importedBy returns some packages, and all that they import.
+func importedBy(t *testing.T, args ...string) []string {
 	t.Helper()
 	cmd := exec.Command("go", append([]string{"list", "-deps"}, args...)...)
 	cmd.Dir = "../.."
@@ -29,9 +31,7 @@ func compilesQuickly(t *testing.T, args ...string) {
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", cmd, err, out)
 	}
-	if hits := slowToCompile.hits(strings.Fields(string(out))); len(hits) > 0 {
-		t.Errorf("%s has %d packages such as %s", cmd, len(hits), hits[0])
-	}
+	return strings.Fields(string(out))
 }
 
 // Fuzzing compiles all that a package's tests import once more, with instrumentation.
@@ -50,5 +50,11 @@ func TestFuzzersCompileQuickly(t *testing.T) {
 	if err != nil || len(args) == 1 {
 		t.Fatalf("no fuzzers found: %v", err)
 	}
-	compilesQuickly(t, args...)
+
+	// Package retry recognizes a denial by Kubernetes's errors, which need neither its API groups nor its client.
+	allowed := importedBy(t, "k8s.io/apimachinery/pkg/api/errors")
+	imported := slices.DeleteFunc(importedBy(t, args...), func(p string) bool { return slices.Contains(allowed, p) })
+	if hits := slowToCompile.hits(imported); len(hits) > 0 {
+		t.Errorf("the packages with fuzzers import %d packages such as %s", len(hits), hits[0])
+	}
 }

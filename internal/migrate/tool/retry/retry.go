@@ -6,12 +6,12 @@ package retry
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net"
-	"net/http"
 	"net/url"
 	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -50,19 +50,7 @@ func Unanswered(err error) error { return unansweredError{err} }
 // IsDenied reports whether credentials lack a permission, or have expired. The API server's 401 does not count, since a credential
 // plugin then gets a new token.
 func IsDenied(err error) bool {
-	return isForbidden(err) || errors.Is(err, cloud.ErrDenied) || errors.Is(err, cloud.ErrNoCredentials) || errors.Is(err, store.ErrDenied)
-}
-
-// isForbidden recognizes client-go's StatusError with the code 403 by its shape. Packages with fuzzers import this one, so it must not
-// import Kubernetes.
-func isForbidden(err error) bool {
-	var ofAPI interface{ DebugError() (string, []any) }
-	if !errors.As(err, &ofAPI) {
-		return false
-	}
-	var fields struct{ ErrStatus struct{ Code int } }
-	data, _ := json.Marshal(ofAPI)
-	return json.Unmarshal(data, &fields) == nil && fields.ErrStatus.Code == http.StatusForbidden
+	return apierrors.IsForbidden(err) || errors.Is(err, cloud.ErrDenied) || errors.Is(err, cloud.ErrNoCredentials) || errors.Is(err, store.ErrDenied)
 }
 
 // IsPermanent reports whether a call would fail again until somebody acts.
