@@ -30,8 +30,9 @@ func TestAuditReadsPodsThroughTheAPI(t *testing.T) {
 	denied := false
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if denied || r.URL.Path != "/api/v1/pods" {
+			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(http.StatusForbidden)
-			fmt.Fprint(w, `{"message": "pods is forbidden"}`)
+			fmt.Fprint(w, `{"apiVersion": "v1", "kind": "Status", "status": "Failure", "reason": "Forbidden", "code": 403, "message": "pods is forbidden"}`)
 			return
 		}
 		fmt.Fprintf(w, `{"items": [%s]}`, pod)

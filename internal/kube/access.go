@@ -1,11 +1,9 @@
 package kube
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 )
 
@@ -25,9 +23,8 @@ type Access struct {
 	Path string `json:"path,omitempty"`
 }
 
-// IsAllowed asks the API server whether the client's credentials allow a kind of request, as kubectl auth can-i does. There is no
-// deadline but ctx's.
-func (c *Client) IsAllowed(ctx context.Context, a Access) (bool, error) {
+// IsAllowed asks the API server whether the client's credentials allow a kind of request, as kubectl auth can-i does.
+func (r Reader) IsAllowed(ctx context.Context, a Access) (bool, error) {
 	attributes := "resourceAttributes"
 	if a.Path != "" {
 		attributes = "nonResourceAttributes"
@@ -40,7 +37,7 @@ func (c *Client) IsAllowed(ctx context.Context, a Access) (bool, error) {
 		}
 	}
 	review := map[string]any{"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview", "spec": map[string]any{attributes: a}}
-	if err := c.review(ctx, "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", review, &answer); err != nil {
+	if err := r.review(ctx, "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", review, &answer); err != nil {
 		return false, err
 	}
 
@@ -50,34 +47,23 @@ func (c *Client) IsAllowed(ctx context.Context, a Access) (bool, error) {
 	return answer.Status.Allowed, nil
 }
 
-// User asks the API server for the name of the client's user, as kubectl auth whoami does. There is no deadline but ctx's.
-func (c *Client) User(ctx context.Context) (string, error) {
+// User asks the API server for the name of the client's user, as kubectl auth whoami does.
+func (r Reader) User(ctx context.Context) (string, error) {
 	var answer struct {
 		Status struct{ UserInfo struct{ Username string } }
 	}
 	review := map[string]any{"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}
-	err := c.review(ctx, "/apis/authentication.k8s.io/v1/selfsubjectreviews", review, &answer)
+	err := r.review(ctx, "/apis/authentication.k8s.io/v1/selfsubjectreviews", review, &answer)
 	return answer.Status.UserInfo.Username, err
 }
 
 // review creates a review of the client's own user. It is not stored, and every authenticated user may create one.
-func (c *Client) review(ctx context.Context, path string, review, answer any) error {
+func (r Reader) review(ctx context.Context, path string, review, answer any) error {
 	data, err := json.Marshal(review)
 	if err != nil {
 		return err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.Base.JoinPath(path).String(), bytes.NewReader(data))
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Content-Type", "application/json")
 
-	body, err := send(c.http, req, maxReviewBytes, http.StatusCreated)
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(body, answer); err != nil {
-		return fmt.Errorf("decode the API server's response: %w", err)
-	}
-	return nil
+	request := r.request(http.MethodPost, path, nil).SetHeader("Content-Type", "application/json").Body(data)
+	return decode(ctx, request, maxReviewBytes, answer)
 }

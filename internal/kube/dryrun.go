@@ -1,10 +1,8 @@
 package kube
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/url"
 )
@@ -34,9 +32,8 @@ func DryRunOfMergePatch(path, manager string, patch any) DryRun {
 	return DryRun{path: path, contentType: "application/merge-patch+json", manager: manager, body: patch}
 }
 
-// Send sends the dry run to the server at base, and decodes the resulting object into answer. A response that does not report success is
-// a *StatusError. There is no deadline but ctx's.
-func (d DryRun) Send(ctx context.Context, client *http.Client, base *url.URL, limit int64, answer any) error {
+// Try sends a dry run once, and decodes the resulting object into answer.
+func (r Reader) Try(ctx context.Context, d DryRun, limit int64, answer any) error {
 	body, err := json.Marshal(d.body)
 	if err != nil {
 		return err
@@ -46,30 +43,7 @@ func (d DryRun) Send(ctx context.Context, client *http.Client, base *url.URL, li
 	if d.contentType == applyPatch {
 		query.Set("force", "true")
 	}
-	at := base.JoinPath(d.path)
-	at.RawQuery = query.Encode()
 
-	req, err := http.NewRequestWithContext(ctx, http.MethodPatch, at.String(), bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Content-Type", d.contentType)
-
-	// A redirect has parameters of its own, which may lack dryRun.
-	direct := *client
-	direct.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	response, err := send(&direct, req, limit, http.StatusOK, http.StatusCreated)
-	if err != nil {
-		return err
-	}
-
-	if err := json.Unmarshal(response, answer); err != nil {
-		return fmt.Errorf("decode the API server's response: %w", err)
-	}
-	return nil
-}
-
-// Try is [DryRun.Send] to the client's API server.
-func (c *Client) Try(ctx context.Context, d DryRun, limit int64, answer any) error {
-	return d.Send(ctx, c.http, c.Base, limit, answer)
+	request := r.request(http.MethodPatch, d.path, query).SetHeader("Content-Type", d.contentType).Body(body).MaxRetries(0)
+	return decode(ctx, request, limit, answer)
 }

@@ -3,7 +3,6 @@ package kube_test
 import (
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"strings"
 	"testing"
 
@@ -33,7 +32,6 @@ func TestNoPatchIsSentWithoutDryRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	base, _ := url.Parse(server.URL + "/proxy")
 
 	for _, c := range []struct {
 		dryRun kube.DryRun
@@ -46,16 +44,15 @@ func TestNoPatchIsSentWithoutDryRun(t *testing.T) {
 	} {
 		received = nil
 		var answer any
-		directErr := c.dryRun.Send(t.Context(), server.Client(), base, 100, &answer)
-		typedErr := typed.Reader{Client: client}.Try(t.Context(), c.dryRun, 100, &answer)
+		err := kube.Reader{Client: client}.Try(t.Context(), c.dryRun, 100, &answer)
 
 		want := "PATCH /proxy" + c.want
-		if len(received) != 2 || received[0] != want || received[1] != want {
-			t.Errorf("got %q, want twice %q", received, want)
+		if len(received) != 1 || received[0] != want {
+			t.Errorf("got %q, want %q", received, want)
 		}
 		fails := strings.HasPrefix(c.want, "/moved")
-		if (directErr != nil) != fails || (typedErr != nil) != fails {
-			t.Errorf("%s: the errors are %v and %v", c.want, directErr, typedErr)
+		if (err != nil) != fails {
+			t.Errorf("%s: the error is %v", c.want, err)
 		}
 	}
 }

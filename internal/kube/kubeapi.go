@@ -1,19 +1,13 @@
-// Package kube sends GET requests, access reviews and dry runs to a cluster's API server, found by kubeconfig, and bounds the size of responses.
-//
-// It is not a general client and knows no types of Kubernetes: callers decode what they need. It changes nothing and has
-// no cache.
+// Package kube opens the client of a cluster's API server, found by kubeconfig. Its [Reader] sends GET requests, access reviews and dry
+// runs through that client, and bounds the size of responses. Callers decode what they need, and there is no cache.
 package kube
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"sync"
 
@@ -22,7 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
 
-	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube/typed"
 )
 
 // Config selects the cluster.
@@ -50,32 +44,14 @@ func (e *ConfigError) Error() string {
 // Unwrap implements error.
 func (e *ConfigError) Unwrap() error { return e.err }
 
-// StatusError is a response that does not report success.
-type StatusError struct {
-	Code    int    // HTTP status
-	Message string // one line
-}
-
-// NotFound reports whether the object does not exist.
-func (e *StatusError) NotFound() bool { return e.Code == http.StatusNotFound }
-
-// Error implements error.
-func (e *StatusError) Error() string {
-	return fmt.Sprintf("the API server returned HTTP %d: %s", e.Code, e.Message)
-}
-
-// Denied reports whether the credentials do not allow the request.
-func (e *StatusError) Denied() bool {
-	return e.Code == http.StatusForbidden || e.Code == http.StatusUnauthorized
-}
-
-// Client sends requests to one API server. It is safe for concurrent use.
+// Client sends requests to one API server, without a limit on their rate. It is safe for concurrent use.
 type Client struct {
+	Reader
+
 	// Rest is the configuration for client-go's libraries.
 	Rest *rest.Config
 	// Base is the API server's URL.
 	Base *url.URL
-	http *http.Client
 }
 
 // silenceLibraries discards the logs of client-go, which logs what it also returns. Once, because klog's logger is a
@@ -111,11 +87,15 @@ func newClient(config *rest.Config) (*Client, error) {
 	if err != nil {
 		return nil, &ConfigError{errorOnOneLine(err)}
 	}
-	client, err := rest.HTTPClientFor(config)
+
+	unlimited := rest.CopyConfig(config)
+	unlimited.QPS, unlimited.WarningHandler = -1, rest.NoWarnings{}
+	client, err := typed.New(unlimited)
 	if err != nil {
 		return nil, &ConfigError{errorOnOneLine(err)}
 	}
-	return &Client{Rest: config, Base: base, http: client}, nil
+
+	return &Client{Reader: Reader{Client: client, failsFast: true}, Rest: config, Base: base}, nil
 }
 
 func errorOnOneLine(err error) error {
@@ -123,61 +103,4 @@ func errorOnOneLine(err error) error {
 }
 
 // Close closes idle connections.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
-
-// Get decodes the JSON at a path, relative to the server's URL, into answer. A response of more than limit bytes is an
-// error; one other than 200 is a *StatusError. There is no deadline but ctx's.
-func (c *Client) Get(ctx context.Context, path string, query url.Values, limit int64, answer any) error {
-	body, err := c.Read(ctx, path, query, limit+1)
-	switch {
-	case err != nil:
-		return err
-	case int64(len(body)) > limit:
-		return fmt.Errorf("the API server's response is larger than %s bytes", humanize.Thousands(int(limit)))
-	}
-	if err := json.Unmarshal(body, answer); err != nil {
-		return fmt.Errorf("decode the API server's response: %w", err)
-	}
-	return nil
-}
-
-// Read returns the first limit bytes of the response at a path. A response other than 200 is a *StatusError. There is no
-// deadline but ctx's.
-func (c *Client) Read(ctx context.Context, path string, query url.Values, limit int64) ([]byte, error) {
-	at := c.Base.JoinPath(path)
-	at.RawQuery = query.Encode()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at.String(), nil)
-	if err != nil {
-		return nil, err
-	}
-	return send(c.http, req, limit, http.StatusOK)
-}
-
-// send returns the first limit bytes of the response to a request. A response with another status than a wanted one is a *StatusError.
-func send(client *http.Client, req *http.Request, limit int64, wanted ...int) ([]byte, error) {
-	req.Header.Set("Accept", "application/json, */*") // the kubelet answers 406 to a request for a log that accepts only JSON
-	resp, err := client.Do(req)
-	var withURL *url.Error
-	switch {
-	case errors.As(err, &withURL):
-		return nil, withURL.Err // callers name the request
-	case err != nil:
-		return nil, err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, limit))
-	if err == nil && !slices.Contains(wanted, resp.StatusCode) {
-		return nil, statusError(resp.StatusCode, body)
-	}
-	return body, err
-}
-
-func statusError(code int, body []byte) error {
-	var status struct {
-		Message string `json:"message"`
-	}
-	if json.Unmarshal(body, &status) != nil || status.Message == "" {
-		status.Message = http.StatusText(code)
-	}
-	return &StatusError{Code: code, Message: strings.Join(strings.Fields(status.Message), " ")}
-}
+func (c *Client) Close() { typed.CloseIdleConnections(c.Client) }

@@ -11,7 +11,10 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/muster-dev/muster/internal/kube"
 )
@@ -48,14 +51,35 @@ func TestGetDecodesWhatIsBelowTheServersURL(t *testing.T) {
 }
 
 func TestARefusalIsOneLine(t *testing.T) {
+	const status = `{"apiVersion": "v1", "kind": "Status", "status": "Failure", "reason": "Forbidden", "code": 403, "message": "pods is forbidden:\n no"}`
+	for _, tt := range []struct{ contentType, body, want string }{
+		{"application/json", status, "pods is forbidden: no"},
+		{"text/html", "<html>\n<h1>Blocked</h1>\n</html>", "Forbidden"},
+	} {
+		c := open(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", tt.contentType)
+			w.WriteHeader(http.StatusForbidden)
+			fmt.Fprint(w, tt.body)
+		})
+		err := c.Get(t.Context(), "api/v1/pods", nil, 1<<10, &struct{}{})
+		if !kube.IsDenied(err) || err.Error() != "the API server returned HTTP 403: "+tt.want {
+			t.Errorf("Get = %v; want a refusal on one line", err)
+		}
+	}
+}
+
+func TestAFailureIsNeitherReadToItsEndNorRepeated(t *testing.T) {
+	var requests atomic.Int32
 	c := open(t, func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusForbidden)
-		fmt.Fprint(w, `{"message": "pods is forbidden:\n no"}`)
+		requests.Add(1)
+		w.Header().Set("Retry-After", "0")
+		w.WriteHeader(http.StatusTooManyRequests)
+		for err := error(nil); err == nil; {
+			_, err = w.Write(make([]byte, 1<<20))
+		}
 	})
-	var refused *kube.StatusError
-	err := c.Get(t.Context(), "api/v1/pods", nil, 1<<10, &struct{}{})
-	if !errors.As(err, &refused) || !refused.Denied() || err.Error() != "the API server returned HTTP 403: pods is forbidden: no" {
-		t.Errorf("Get = %v; want a refusal on one line", err)
+	if _, err := c.Read(t.Context(), "version", nil, 1); !apierrors.IsTooManyRequests(err) || requests.Load() != 1 {
+		t.Errorf("Read = %v after %d requests; want the status of the first", err, requests.Load())
 	}
 }
 

@@ -2,7 +2,6 @@ package kube
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -46,7 +45,7 @@ func (p Prober) Probe(ctx context.Context) error {
 		_, err = p.anonymous.Read(ctx, "version", nil, 0)
 	}
 
-	if status, ok := errors.AsType[*StatusError](err); ok && status.Denied() {
+	if IsDenied(err) {
 		return nil
 	}
 	return err

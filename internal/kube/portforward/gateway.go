@@ -3,7 +3,6 @@ package portforward
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -79,9 +78,8 @@ type podList struct {
 func listHostNetworkPods(ctx context.Context, client *kube.Client) ([]Pod, error) {
 	var all podList
 	err := client.Get(ctx, "api/v1/namespaces/"+namespace+"/pods", url.Values{"fieldSelector": {"status.phase=Running"}}, maxList, &all)
-	var refused *kube.StatusError
 	switch {
-	case errors.As(err, &refused) && refused.Denied():
+	case kube.IsDenied(err):
 		return nil, fmt.Errorf("%w; you need the permissions list on pods and create on pods/portforward in %s", err, namespace)
 	case err != nil:
 		return nil, err

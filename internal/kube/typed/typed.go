@@ -5,6 +5,8 @@ package typed
 
 import (
 	"context"
+	"io"
+	"net/http"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -35,10 +37,14 @@ func New(config *rest.Config) (Client, error) {
 	if config.QPS == 0 {
 		config.QPS, config.Burst = qps, 2*qps
 	}
-	shared, err := rest.HTTPClientFor(config)
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return failureBound{next} })
+
+	transport, err := rest.TransportFor(config)
 	if err != nil {
 		return nil, err
 	}
+	shared := &http.Client{Transport: transport, Timeout: config.Timeout, CheckRedirect: checkRedirect}
+
 	var all groups
 	scheme := runtime.NewScheme()
 	for _, g := range []struct {
@@ -69,9 +75,40 @@ func New(config *rest.Config) (Client, error) {
 	return all, nil
 }
 
+// maxRedirects is the default of net/http.
+const maxRedirects = 10
+
+// checkRedirect does not follow the redirect of a dry run: it has parameters of its own, which may lack dryRun.
+func checkRedirect(_ *http.Request, via []*http.Request) error {
+	if via[0].URL.Query().Has("dryRun") || len(via) >= maxRedirects {
+		return http.ErrUseLastResponse
+	}
+	return nil
+}
+
+// maxFailureBytes bounds a response that reports a failure. It may quote an object, and etcd stores no larger one.
+const maxFailureBytes = 4 << 20
+
+// failureBound cuts such a response short, since client-go reads all of it, even for a caller that asks for a stream.
+type failureBound struct{ next http.RoundTripper }
+
+func (b failureBound) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := b.next.RoundTrip(r)
+	if err == nil && response.StatusCode >= http.StatusMultipleChoices && response.Body != nil {
+		response.Body = struct {
+			io.Reader
+			io.Closer
+		}{io.LimitReader(response.Body, maxFailureBytes), response.Body}
+	}
+	return response, err
+}
+
+// WrappedRoundTripper lets client-go close idle connections.
+func (b failureBound) WrappedRoundTripper() http.RoundTripper { return b.next }
+
 // CloseIdleConnections makes the next request of a client open a new connection, unless other requests are under way.
 func CloseIdleConnections(c Client) {
-	if client, ok := c.CoreV1().RESTClient().(*rest.RESTClient); ok && client.Client != nil {
+	if client, ok := c.CoreV1().RESTClient().(*rest.RESTClient); ok {
 		utilnet.CloseIdleConnectionsFor(client.Client.Transport)
 	}
 }

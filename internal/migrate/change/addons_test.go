@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
@@ -29,8 +32,8 @@ func TestWhichUnappliedAddonsStopARun(t *testing.T) {
 		issuer     = "{apiVersion: cert-manager.io/v1, kind: Issuer, metadata: {name: a}, status: {conditions: [{type: Ready, status: READY}]}}"
 		definition = "\n---\n{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: b}, spec: {group: cert-manager.io}}"
 	)
-	invalid := &kube.StatusError{Code: 422, Message: `Issuer "a" is invalid: spec.token: Invalid value: "hunter2": is too short`}
-	forbidden := &kube.StatusError{Code: 400, Message: `admission webhook "policy.example.com" denied the request: no`}
+	invalid := &apierrors.StatusError{ErrStatus: metav1.Status{Code: 422, Message: `Issuer "a" is invalid: spec.token: Invalid value: "hunter2": is too short`}}
+	forbidden := &apierrors.StatusError{ErrStatus: metav1.Status{Code: 400, Message: `admission webhook "policy.example.com" denied the request: no`}}
 
 	for what, c := range map[string]struct {
 		refusal                             error

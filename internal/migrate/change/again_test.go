@@ -4,8 +4,10 @@ import (
 	"strings"
 	"testing"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/change/remedy"
@@ -28,9 +30,9 @@ func TestKeepIsOfferedOnlyForAnEditThatCanBeMadeAgain(t *testing.T) {
 		"kOps has the old image":     {field: "image", next: "old"},
 		"kOps has upgraded an image": {field: "image", next: "new", obstacle: "kOps has changed the image"},
 		"the API server refuses it": {field: "server", next: "old", obstacle: "the API server refuses",
-			refusal: &kube.StatusError{Code: 422, Message: `Issuer "a" is invalid: spec.server: Invalid value: "hunter2"`}},
+			refusal: &apierrors.StatusError{ErrStatus: metav1.Status{Code: 422, Message: `Issuer "a" is invalid: spec.server: Invalid value: "hunter2"`}}},
 		"the user may not patch": {field: "server", next: "old", obstacle: "may not patch",
-			refusal: &kube.StatusError{Code: 403, Message: `User "ann" cannot patch resource "issuers"`}},
+			refusal: &apierrors.StatusError{ErrStatus: metav1.Status{Code: 403, Message: `User "ann" cannot patch resource "issuers"`}}},
 	} {
 		live, next := issuer(c.field, "hunter2")[0], addondiff.Manifest{Objects: issuer(c.field, c.next)}
 		a := addondiff.Addon{Applied: true, Objects: issuer(c.field, "old"), Live: map[addondiff.ID]addondiff.Object{live.ID(): live}}

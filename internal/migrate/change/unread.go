@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/observe/access"
 )
@@ -15,7 +16,7 @@ func (r *Reviewer) HasReadAllAddons() bool { return r.skipped == nil }
 
 // skipUnreadAddons is the [Reviewer.SkipAddons] of a plan. A dry run may have fewer permissions than the run.
 func (r *planReview) skipUnreadAddons(_ context.Context, cause error) bool {
-	if !liveaddons.IsDenied(cause) {
+	if !kube.IsDenied(cause) {
 		return false
 	}
 

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/addons"
@@ -83,8 +83,7 @@ func kopsControllerImageInManifest(manifest []byte) string {
 // getIfExists leaves object unchanged if the API has none at a path.
 func getIfExists(ctx context.Context, api API, path string, object any) error {
 	err := api.Get(ctx, path, nil, maxPageBytes, object)
-	var status interface{ NotFound() bool }
-	if err == nil || errors.As(err, &status) && status.NotFound() {
+	if err == nil || apierrors.IsNotFound(err) {
 		return nil
 	}
 	return fmt.Errorf("get %s: %w", path, err)

@@ -16,6 +16,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -24,7 +25,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
@@ -80,7 +80,7 @@ func (l *liveCluster) Subnets(_ context.Context, id string) ([]cloud.Subnet, err
 
 func (l *liveCluster) Get(_ context.Context, collection string, _ url.Values, _ int64, answer any) error {
 	if path.Base(collection) == l.denied {
-		return &kube.StatusError{Code: http.StatusForbidden, Message: "forbidden"}
+		return &apierrors.StatusError{ErrStatus: metav1.Status{Code: http.StatusForbidden, Message: "forbidden"}}
 	}
 	data, err := json.Marshal(map[string]any{"items": map[string]any{"nodes": l.nodes, "pods": l.pods, "poddisruptionbudgets": l.budgets, "persistentvolumes": l.persistentVolumes}[path.Base(collection)]})
 	return errors.Join(err, json.Unmarshal(data, answer))

@@ -220,9 +220,7 @@ func (c realCluster) audit(kubeconfig string) (found map[string]string, skipped 
 	client, err := kube.Open(kube.Config{Kubeconfig: kubeconfig})
 	c.must(nil, err)
 	defer client.Close()
-	api, done, err := workloads.Connect(client)
-	c.must(nil, err)
-	defer done()
+	api := workloads.NewAPI(client)
 
 	l := newLiveCluster(c.T)
 	seen, err := observe.ReadStore(c.Context(), l.store, "lyra.k8s.local")

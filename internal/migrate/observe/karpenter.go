@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
@@ -128,11 +130,10 @@ func (c *Cluster) inspectKarpenter(ctx context.Context, from Sources) {
 	objects, err := karpenter.Read(ctx, func(ctx context.Context, path string, into any) error {
 		return from.API.Get(ctx, path, nil, maxKarpenterList, into)
 	})
-	var status interface{ NotFound() bool }
 	switch {
 	case err == nil:
 		k.Objects = &objects
-	case errors.As(err, &status) && status.NotFound():
+	case apierrors.IsNotFound(err):
 		k.NotServed = true
 	default:
 		k.Unreadable = err.Error()

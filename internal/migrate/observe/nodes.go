@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -85,7 +86,7 @@ func listNodes(ctx context.Context, api API) (all []node, err error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeRequestTimeout)
 	defer cancel()
 
-	err = pages.Each(ctx, api, "/api/v1/nodes", url.Values{"limit": {"500"}}, func(n node) { all = append(all, n) })
+	err = pages.Each(ctx, api, "/api/v1/nodes", metav1.ListOptions{}, func(n node) { all = append(all, n) })
 	if err != nil {
 		return nil, err
 	}

@@ -156,14 +156,8 @@ func inspectWithAPI(ctx context.Context, seen *observe.Cluster, config kube.Conf
 	}
 	defer client.Close()
 
-	api, done, err := workloads.Connect(client)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-
 	seen.InspectNodes(ctx, client)
-	if err := workloads.Inspect(ctx, seen, api, o); err != nil {
+	if err := workloads.Inspect(ctx, seen, workloads.NewAPI(client), o); err != nil {
 		return nil, err
 	}
 	return readWorkloads(ctx, client, seen.Spec), nil

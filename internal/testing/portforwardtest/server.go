@@ -15,6 +15,7 @@ import (
 
 	"github.com/gorilla/websocket"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	constants "k8s.io/apimachinery/pkg/util/portforward"
 	"k8s.io/client-go/tools/portforward"
 	"k8s.io/streaming/pkg/httpstream"
@@ -89,8 +90,9 @@ func (s *Server) Forwarded() []string {
 func (s *Server) list(w http.ResponseWriter, _ *http.Request) {
 	enc := json.NewEncoder(w)
 	if s.Deny != 0 {
+		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(s.Deny)
-		enc.Encode(map[string]string{"kind": "Status", "message": "pods is forbidden:\nno"})
+		enc.Encode(metav1.Status{APIVersion: "v1", Kind: "Status", Status: metav1.StatusFailure, Code: int32(s.Deny), Message: "pods is forbidden:\nno"})
 		return
 	}
 	enc.Encode(map[string]any{"kind": "PodList", "items": s.Pods})

@@ -4,15 +4,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 )
-
-// IsDenied reports whether [Read] has failed because the kubeconfig's user lacks a permission.
-func IsDenied(err error) bool {
-	refusal, ok := errors.AsType[*kube.StatusError](err)
-	return ok && refusal.Denied()
-}
 
 // A PartialError says that the user may read only some objects of the add-ons. Its lists are sorted.
 type PartialError struct {

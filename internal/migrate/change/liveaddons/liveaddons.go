@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/muster-dev/muster/internal/cluster/addons"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube"
@@ -31,9 +33,9 @@ const (
 
 // API is a cluster's API server. It has no method that changes anything.
 type API interface {
-	// Get is [kube.Client.Get].
+	// Get is [kube.Reader.Get].
 	Get(ctx context.Context, path string, query url.Values, limit int64, answer any) error
-	// Try is [kube.Client.Try].
+	// Try is [kube.Reader.Try].
 	Try(ctx context.Context, d kube.DryRun, limit int64, answer any) error
 }
 
@@ -131,7 +133,7 @@ func (r *reader) listLabelled(ctx context.Context) error {
 	for _, apiVersion := range slices.Sorted(maps.Keys(addons.PrunedKinds)) {
 		for _, kind := range addons.PrunedKinds[apiVersion] {
 			err := r.list(ctx, apiVersion, kind)
-			if IsDenied(err) {
+			if kube.IsDenied(err) {
 				r.addDenial("", kind, err)
 			} else if err != nil {
 				return err
@@ -196,7 +198,7 @@ func (r *reader) readOthers(ctx context.Context, a addondiff.Addon) error {
 
 		o, err := r.getObject(ctx, wanted)
 		switch {
-		case IsDenied(err):
+		case kube.IsDenied(err):
 			a.Unread[id] = true
 			if !a.New { // which has no edits to lose
 				r.addDenial(a.Name, id.Kind, err)
@@ -269,8 +271,7 @@ func (c *client) getObject(ctx context.Context, wanted addondiff.Object) (live a
 // get leaves answer as it is if the path does not exist.
 func (c *client) get(ctx context.Context, path string, query url.Values, answer any) error {
 	err := c.api.Get(ctx, path, query, maxResponse, answer)
-	status, ok := errors.AsType[*kube.StatusError](err)
-	if err == nil || ok && status.NotFound() {
+	if err == nil || apierrors.IsNotFound(err) {
 		return nil
 	}
 

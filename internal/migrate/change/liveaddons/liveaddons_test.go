@@ -9,6 +9,9 @@ import (
 	"net/url"
 	"testing"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
@@ -39,9 +42,9 @@ func (f *fakeAPI) Get(_ context.Context, path string, _ url.Values, _ int64, ans
 
 	switch {
 	case f.failures[path] != 0:
-		return &kube.StatusError{Code: f.failures[path]}
+		return &apierrors.StatusError{ErrStatus: metav1.Status{Code: int32(f.failures[path])}}
 	case body == "":
-		return &kube.StatusError{Code: http.StatusNotFound}
+		return &apierrors.StatusError{ErrStatus: metav1.Status{Code: http.StatusNotFound}}
 	}
 	return json.Unmarshal([]byte(body), answer)
 }
@@ -67,7 +70,7 @@ func read(t *testing.T, api API) ([]addondiff.Addon, error) {
 func TestAFailureOfTheServerIsNoMissingObject(t *testing.T) {
 	for _, path := range []string{"/api/v1/namespaces/kube-system", "/api/v1", "/api/v1/configmaps", configMaps + "/b"} {
 		all, err := read(t, &fakeAPI{failures: map[string]int{path: http.StatusInternalServerError}})
-		if err == nil || IsDenied(err) || len(all) > 0 {
+		if err == nil || kube.IsDenied(err) || len(all) > 0 {
 			t.Errorf("%s: got %d add-ons, and the error %v", path, len(all), err)
 		}
 	}
@@ -75,7 +78,7 @@ func TestAFailureOfTheServerIsNoMissingObject(t *testing.T) {
 
 func TestTheObjectsThatMayBeReadAreCompared(t *testing.T) {
 	all, err := read(t, &fakeAPI{failures: map[string]int{"/api/v1/configmaps": http.StatusForbidden, configMaps + "/b": http.StatusForbidden}})
-	if !IsDenied(err) || LacksOnlyOwnObjects(err) || len(all) != 1 {
+	if !kube.IsDenied(err) || LacksOnlyOwnObjects(err) || len(all) != 1 {
 		t.Fatalf("got %d add-ons, and the error %v", len(all), err)
 	}
 
@@ -101,7 +104,7 @@ func TestOnlyAnAnswerAboutTheObjectIsARefusal(t *testing.T) {
 		{403, `configmaps "a" is forbidden: User "u" cannot patch resource "configmaps" in API group ""`, false, false},
 		{404, `namespaces "kube-system" not found`, false, false},
 	} {
-		api := &fakeAPI{refusal: &kube.StatusError{Code: c.code, Message: c.message}}
+		api := &fakeAPI{refusal: &apierrors.StatusError{ErrStatus: metav1.Status{Code: int32(c.code), Message: c.message}}}
 		all, err := read(t, api)
 		if err != nil {
 			t.Fatal(err)
@@ -126,7 +129,7 @@ func TestOnlyAnAnswerAboutTheObjectIsARefusal(t *testing.T) {
 func TestOnlyTheObjectsOfTheOperatorsOwnAddonNeedNotBeRead(t *testing.T) {
 	for addon, want := range map[string]bool{"cluster-addons.kops.k8s.io": true, "coredns.addons.k8s.io": false} {
 		var r reader
-		r.addDenial(addon, "ServiceMonitor", &kube.StatusError{Code: http.StatusForbidden})
+		r.addDenial(addon, "ServiceMonitor", &apierrors.StatusError{ErrStatus: metav1.Status{Code: http.StatusForbidden}})
 
 		if got := LacksOnlyOwnObjects(r.denial(nil)); got != want {
 			t.Errorf("%s: got %t, want %t", addon, got, want)

@@ -5,11 +5,12 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
-	"net/http"
 	"path"
 	"regexp"
 	"strings"
 	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
@@ -172,10 +173,10 @@ func (t *Tester) ask(ctx context.Context, o addondiff.Object, dryRunAt func(path
 		return addondiff.Outcome{Refusal: refusal}, true
 	case err == nil && result != nil:
 		return addondiff.Outcome{Object: result}, true
-	case IsDenied(err) && lacksVerb.MatchString(err.Error()):
+	case kube.IsDenied(err) && lacksVerb.MatchString(err.Error()):
 		t.unpatchable[collection] = true
 		t.untried = append(t.untried, id.Kind)
-	case IsDenied(err) && lacksRules.MatchString(err.Error()):
+	case kube.IsDenied(err) && lacksRules.MatchString(err.Error()):
 		t.untried = append(t.untried, id.Kind)
 	}
 
@@ -194,17 +195,17 @@ var (
 
 // refusalOf returns the refusal that the error of a dry run stands for; nil if it is not about the object.
 func refusalOf(err error) *addondiff.Refusal {
-	status, isResponse := errors.AsType[*kube.StatusError](err)
+	status, isResponse := errors.AsType[*apierrors.StatusError](err)
 	switch {
 	case !isResponse:
 		return nil
-	case deniedByPolicy.MatchString(status.Message):
-		return &addondiff.Refusal{Cause: status.Message, ByPolicy: true}
-	case status.Code == http.StatusUnprocessableEntity && strings.Contains(status.Message, " is invalid: "):
-		_, cause, _ := strings.Cut(status.Message, " is invalid: ")
+	case deniedByPolicy.MatchString(status.Error()):
+		return &addondiff.Refusal{Cause: status.Error(), ByPolicy: true}
+	case apierrors.IsInvalid(err) && strings.Contains(status.Error(), " is invalid: "):
+		_, cause, _ := strings.Cut(status.Error(), " is invalid: ")
 		return &addondiff.Refusal{Cause: cause}
-	case breaksSchema.MatchString(status.Message):
-		return &addondiff.Refusal{Cause: status.Message}
+	case breaksSchema.MatchString(status.Error()):
+		return &addondiff.Refusal{Cause: status.Error()}
 	}
 	return nil
 }

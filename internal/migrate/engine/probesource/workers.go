@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/tool/probe"
 	"github.com/muster-dev/muster/internal/shell"
@@ -165,7 +166,7 @@ func (w *Workers) removeStalePods(ctx context.Context) error {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
 		err := w.removePods(call)
 		cancel()
-		if err == nil || apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) || time.Since(began) > apiTimeout {
+		if err == nil || kube.IsDenied(err) || time.Since(began) > apiTimeout {
 			return err
 		}
 		if timing.Sleep(ctx, w.cfg.PollInterval) != nil {

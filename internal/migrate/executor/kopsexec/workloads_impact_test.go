@@ -48,14 +48,8 @@ func (a *appSetup) foreseeImpact() *audit.Impact {
 	}
 	defer client.Close()
 
-	api, done, err := workloads.Connect(client)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	defer done()
-
 	seen := a.see()
-	if err := workloads.Inspect(a.t.Context(), seen, api, workloads.Options{MaxAway: limit.Amount{N: a.maxAway}}); err != nil {
+	if err := workloads.Inspect(a.t.Context(), seen, workloads.NewAPI(client), workloads.Options{MaxAway: limit.Amount{N: a.maxAway}}); err != nil {
 		a.t.Fatal(err)
 	}
 	if seen.Inspection.Run.Impact == nil {

@@ -8,6 +8,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/recovery"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/timing"
@@ -36,7 +37,7 @@ func (e *Env) AskAPI(ctx context.Context) (recovery.API, error) {
 	}
 
 	switch {
-	case err == nil, apierrors.IsUnauthorized(err), apierrors.IsForbidden(err):
+	case err == nil, kube.IsDenied(err):
 		return recovery.Ready, err
 	case apierrors.IsInternalError(err):
 		return recovery.EtcdDown, err

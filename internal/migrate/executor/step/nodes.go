@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/kube/typed"
 )
 
@@ -20,9 +21,6 @@ var ErrNoKube = errors.New("there is no kubeconfig for the cluster; pass --kubec
 
 // RequestTimeout bounds one request to the API.
 const RequestTimeout = time.Minute
-
-// PageSize is how many objects one request lists, as in kubectl.
-const PageSize = 500
 
 // NodeIndex finds the Node of an instance.
 type NodeIndex struct {
@@ -38,19 +36,12 @@ func listNodes(ctx context.Context, client typed.Client) (NodeIndex, error) {
 	if client == nil {
 		return NodeIndex{}, ErrNoKube
 	}
+
 	x := NodeIndex{byKey: map[string][]*corev1.Node{}}
-	for options := (metav1.ListOptions{Limit: PageSize}); ; {
-		page, err := client.CoreV1().Nodes().List(ctx, options)
-		if err != nil {
-			return NodeIndex{}, fmt.Errorf("list nodes: %w", err)
-		}
-		for n := range page.Items {
-			x.add(&page.Items[n])
-		}
-		if options.Continue = page.Continue; options.Continue == "" {
-			return x, nil
-		}
+	if err := pages.EachTyped(ctx, client.CoreV1().Nodes().List, metav1.ListOptions{}, x.add); err != nil {
+		return NodeIndex{}, fmt.Errorf("list nodes: %w", err)
 	}
+	return x, nil
 }
 
 func (x *NodeIndex) add(n *corev1.Node) {
@@ -83,16 +74,9 @@ func (x NodeIndex) WithAddress(i cloud.Instance) []*corev1.Node { return x.byKey
 
 // EachPod calls visit with every pod that has not succeeded, a page at a time.
 func (e *Env) EachPod(ctx context.Context, visit func(*corev1.Pod)) error {
-	for options := (metav1.ListOptions{Limit: PageSize, FieldSelector: "status.phase!=Succeeded"}); ; {
-		page, err := e.Kube.CoreV1().Pods(metav1.NamespaceAll).List(ctx, options)
-		if err != nil {
-			return fmt.Errorf("list pods: %w", err)
-		}
-		for n := range page.Items {
-			visit(&page.Items[n])
-		}
-		if options.Continue = page.Continue; options.Continue == "" {
-			return nil
-		}
+	options := metav1.ListOptions{FieldSelector: "status.phase!=Succeeded"}
+	if err := pages.EachTyped(ctx, e.Kube.CoreV1().Pods(metav1.NamespaceAll).List, options, visit); err != nil {
+		return fmt.Errorf("list pods: %w", err)
 	}
+	return nil
 }

@@ -21,9 +21,9 @@ const (
 
 // API is a cluster's API server.
 type API interface {
-	// IsAllowed is [kube.Client.IsAllowed].
+	// IsAllowed is [kube.Reader.IsAllowed].
 	IsAllowed(ctx context.Context, a kube.Access) (bool, error)
-	// User is [kube.Client.User].
+	// User is [kube.Reader.User].
 	User(ctx context.Context) (string, error)
 }
 

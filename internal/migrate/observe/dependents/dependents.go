@@ -13,13 +13,13 @@ package dependents
 import (
 	"context"
 	"fmt"
-	"net/url"
 	"path"
 	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -29,7 +29,6 @@ import (
 )
 
 const (
-	pageSize        = "500"
 	maxPage         = 64 << 20 // bytes of a list
 	maxConfig       = 4 << 20  // bytes of a ConfigMap
 	maxConfigs      = 500      // ConfigMaps that are read
@@ -40,8 +39,7 @@ const (
 // ConfigMap that cannot be read is a gap.
 func Read(ctx context.Context, api pages.Getter, cluster string) (*audit.Workloads, error) {
 	var pods []corev1.Pod
-	query := url.Values{"limit": {pageSize}, "fieldSelector": {"status.phase=Running"}}
-	err := pages.Each(ctx, api, "api/v1/pods", query, func(p corev1.Pod) {
+	err := pages.Each(ctx, api, "api/v1/pods", metav1.ListOptions{FieldSelector: "status.phase=Running"}, func(p corev1.Pod) {
 		_, depends := describePod(&p, nil, cluster)
 		mayDepend := depends || p.Spec.HostNetwork // through a ConfigMap
 		if mayDepend && !health.IsTrial(&p) {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/shell"
@@ -59,9 +61,8 @@ func findLeftoverCoreDNSHosts(ctx context.Context, api pages.Getter) ([]audit.Le
 		} `json:"metadata"`
 		Data map[string]string `json:"data"`
 	}
-	var status interface{ NotFound() bool }
 	switch err := api.Get(ctx, "api/v1/namespaces/kube-system/configmaps/coredns", nil, maxConfig, &config); {
-	case errors.As(err, &status) && status.NotFound():
+	case apierrors.IsNotFound(err):
 		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("read ConfigMap kube-system/coredns: %w", err)

@@ -2,11 +2,11 @@ package dependents
 
 import (
 	"context"
-	"net/url"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
@@ -29,7 +29,7 @@ func publishedNames(annotations map[string]string, of string) (names []string) {
 
 // addServices adds the Services with DNS annotations, and counts those with a load balancer. A failure to list them is a gap.
 func addServices(ctx context.Context, api pages.Getter, of string, to *audit.Workloads) {
-	err := pages.Each(ctx, api, "api/v1/services", url.Values{"limit": {pageSize}}, func(s corev1.Service) {
+	err := pages.Each(ctx, api, "api/v1/services", metav1.ListOptions{}, func(s corev1.Service) {
 		if names := publishedNames(s.Annotations, of); len(names) > 0 {
 			to.Pods = append(to.Pods, audit.Workload{Namespace: s.Namespace, Owner: "Service " + s.Name, Published: names})
 		}

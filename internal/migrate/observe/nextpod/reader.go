@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"path"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 )
@@ -120,25 +122,24 @@ func decode(ctx context.Context, request *rest.Request, into any) error {
 	return err
 }
 
+// pageGetter is a [pages.Getter] whose requests are those of [decode].
+type pageGetter struct{ *Reader }
+
+func (g pageGetter) Get(ctx context.Context, collection string, query url.Values, _ int64, page any) error {
+	request := g.get(collection)
+	for name := range query {
+		request.Param(name, query.Get(name))
+	}
+
+	return decode(ctx, request, page)
+}
+
 // list returns all objects at a path.
 func list[T any](ctx context.Context, r *Reader, segments ...string) (all []T, _ error) {
-	for next := ""; ; {
-		request := r.get(segments...).Param("limit", "500")
-		if next != "" {
-			request.Param("continue", next)
-		}
-
-		var page struct {
-			Metadata metav1.ListMeta
-			Items    []T
-		}
-		if err := decode(ctx, request, &page); err != nil {
-			return nil, fmt.Errorf("list %s: %w", path.Base(path.Join(segments...)), err)
-		}
-
-		all, next = append(all, page.Items...), page.Metadata.Continue
-		if next == "" {
-			return all, nil
-		}
+	collection := path.Join(segments...)
+	if err := pages.Each(ctx, pageGetter{r}, collection, metav1.ListOptions{}, func(item T) { all = append(all, item) }); err != nil {
+		return nil, fmt.Errorf("list %s: %w", path.Base(collection), err)
 	}
+
+	return all, nil
 }

@@ -9,12 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
@@ -179,7 +180,6 @@ func (c Cluster) verify(ctx context.Context, config kube.Config) (API, error) {
 // explainListError turns the failure to list Nodes at a server into a line that says what to do.
 func (c Cluster) explainListError(api API, server string, cause error) (down bool, err error) {
 	name, export := describeKubeconfigContext(api.Config), c.exportAdvice(api.Config)
-	status, answered := errors.AsType[*kube.StatusError](cause)
 	switch {
 	case c.isGossipName(server) && errors.As(cause, new(*net.DNSError)):
 		if address := c.balancerAddress(); address != "" {
@@ -188,9 +188,9 @@ func (c Cluster) explainListError(api API, server string, cause error) (down boo
 		return true, fmt.Errorf("the server of %s is %s, which is not in any DNS zone; Muster has found no load balancer, so change it to the address of a control-plane node", name, server)
 	case !api.Expires.IsZero() && time.Now().After(api.Expires):
 		return false, fmt.Errorf("the credentials of %s expired at %s UTC; %s", name, api.Expires.UTC().Format(time.DateTime), export)
-	case answered && status.Code == http.StatusUnauthorized:
+	case apierrors.IsUnauthorized(cause):
 		return false, fmt.Errorf("the API server rejects the credentials of %s; log in again, or %s", name, export)
-	case answered && status.Code == http.StatusForbidden:
+	case apierrors.IsForbidden(cause):
 		return false, fmt.Errorf("the user of %s is not allowed to list Nodes; %s; or pass another --context, or %s", name, access.Advice, export)
 	}
 	return true, fmt.Errorf("cannot reach the API server of %s: %s; check your VPN, proxy and login, or %s", name, humanize.Line(cause.Error()), export)
@@ -269,7 +269,7 @@ func listNodes(ctx context.Context, client *kube.Client) ([]node, error) {
 		err := client.Get(listing, "api/v1/nodes", url.Values{"limit": {pageSize}}, pageBytes, &list)
 		cancel()
 		// After a 401 an exec plugin gets new credentials, so that one is repeated, too.
-		if status, ok := errors.AsType[*kube.StatusError](err); err == nil || attempt == listAttempts || ok && status.Code == http.StatusForbidden {
+		if err == nil || attempt == listAttempts || apierrors.IsForbidden(err) {
 			return list.Items, err
 		}
 		if timing.Sleep(ctx, listInterval) != nil {

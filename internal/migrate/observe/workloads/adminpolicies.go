@@ -4,9 +4,13 @@ import (
 	"cmp"
 	"context"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/access"
 )
@@ -30,7 +34,7 @@ type networkPolicy struct {
 }
 
 // inspectAdminPolicies reads the policies that a later kOps would end. The permission is optional.
-func inspectAdminPolicies(ctx context.Context, c *observe.Cluster, api Getter) {
+func inspectAdminPolicies(ctx context.Context, c *observe.Cluster, api pages.Getter) {
 	if !c.Features.Spec.DropsAdminPolicies(c.Version, kops.NewestKnownRelease.LatestVersion()) {
 		return
 	}
@@ -41,7 +45,7 @@ func inspectAdminPolicies(ctx context.Context, c *observe.Cluster, api Getter) {
 	unconverted, err := readUnconvertedPolicies(ctx, api)
 	c.Inspection.AdminPolicies = audit.AdminPolicies{IsRead: err == nil, Unconverted: unconverted}
 	switch {
-	case IsDenied(err):
+	case kube.IsDenied(err):
 		c.Inspection.AdminPolicies.Denial = humanize.Line(err.Error()) + "; " + access.Advice
 	case err != nil:
 		c.AddInspectionGap("AdminNetworkPolicies", humanize.Line(err.Error()))
@@ -49,7 +53,7 @@ func inspectAdminPolicies(ctx context.Context, c *observe.Cluster, api Getter) {
 }
 
 // readUnconvertedPolicies returns [audit.AdminPolicies.Unconverted]. After a failure, it still has the policies that were read.
-func readUnconvertedPolicies(ctx context.Context, api Getter) (unconverted []string, err error) {
+func readUnconvertedPolicies(ctx context.Context, api pages.Getter) (unconverted []string, err error) {
 	type key struct{ tier, name string }
 	converted := map[key]bool{}
 	err = eachPolicy(ctx, api, "v1alpha2", "clusternetworkpolicies", func(p networkPolicy) { converted[key{p.Spec.Tier, p.Metadata.Name}] = true })
@@ -66,9 +70,9 @@ func readUnconvertedPolicies(ctx context.Context, api Getter) (unconverted []str
 }
 
 // eachPolicy visits the policies of a resource that have a rule. There are none if the API lacks the resource.
-func eachPolicy(ctx context.Context, api Getter, version, resource string, visit func(networkPolicy)) error {
+func eachPolicy(ctx context.Context, api pages.Getter, version, resource string, visit func(networkPolicy)) error {
 	// Every user may ask whether an API exists, but gets a refusal for a resource that it may not list even if it does not.
-	if isNotFound(api.Get(ctx, networkPolicyAPI+"/"+version, nil, maxPageBytes, &struct{}{})) {
+	if apierrors.IsNotFound(api.Get(ctx, networkPolicyAPI+"/"+version, nil, maxPageBytes, &struct{}{})) {
 		return nil
 	}
 
@@ -77,7 +81,7 @@ func eachPolicy(ctx context.Context, api Getter, version, resource string, visit
 			visit(p)
 		}
 	})
-	if isNotFound(err) {
+	if apierrors.IsNotFound(err) {
 		return nil
 	}
 

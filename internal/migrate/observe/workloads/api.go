@@ -2,14 +2,11 @@ package workloads
 
 import (
 	"context"
-	"net/url"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/rest"
 
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
@@ -29,12 +26,6 @@ type Options struct {
 	MaxAway limit.Amount
 }
 
-// A Getter reads from a cluster's API server.
-type Getter interface {
-	// Get decodes the JSON at a path into answer. limit is in bytes.
-	Get(ctx context.Context, path string, query url.Values, limit int64, answer any) error
-}
-
 // API is a cluster's API server. Its methods are those of [kube.Client] and [nextpod.Reader].
 type API interface {
 	observe.API
@@ -46,21 +37,10 @@ type API interface {
 	Owner(context.Context, health.Ref) (nextpod.Owner, error)
 }
 
-// Connect returns the API of a client. It makes no request. The caller calls done.
-func Connect(client *kube.Client) (_ API, done func(), _ error) {
-	// A rate limit would cost most of a minute for 1,000 workloads. [concurrentWorkloads] limits the load instead.
-	config := rest.CopyConfig(client.Rest)
-	config.QPS, config.WarningHandler = -1, rest.NoWarnings{}
-
-	typedClient, err := typed.New(config)
-	if err != nil {
-		return nil, nil, err
-	}
-
-	api := struct {
+// NewAPI returns the API of a client. A rate limit would cost most of a minute for 1,000 workloads, so [concurrentWorkloads] limits the load.
+func NewAPI(client *kube.Client) API {
+	return struct {
 		*kube.Client
 		*nextpod.Reader
-	}{client, nextpod.NewReader(typedClient)}
-
-	return api, func() { typed.CloseIdleConnections(typedClient) }, nil
+	}{client, nextpod.NewReader(client.Client)}
 }

@@ -7,10 +7,13 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/access"
 )
@@ -20,7 +23,7 @@ type claimReader struct {
 	kinds []cloud.SettingKind
 	// objects names what read reads. It returns the keys and values of the claimed settings.
 	objects string
-	read    func(ctx context.Context, api Getter) (map[string]bool, error)
+	read    func(ctx context.Context, api pages.Getter) (map[string]bool, error)
 }
 
 var claimReaders = []claimReader{
@@ -31,7 +34,7 @@ var claimReaders = []claimReader{
 
 // dropManagedSettings removes the settings of instances that a controller makes again for new nodes. It makes no request unless an instance
 // has such a setting. One of which that cannot be told stays, since it may be lost.
-func dropManagedSettings(ctx context.Context, c *observe.Cluster, api Getter) {
+func dropManagedSettings(ctx context.Context, c *observe.Cluster, api pages.Getter) {
 	ctx, cancel := context.WithTimeout(ctx, observe.InspectTimeout)
 	defer cancel()
 
@@ -56,7 +59,7 @@ func dropManagedSettings(ctx context.Context, c *observe.Cluster, api Getter) {
 // noteUnreadClaims turns the settings that a controller may manage into warnings if the user lacks the permission, which is
 // optional. Any other failure leaves it unknown whether the migration can start.
 func noteUnreadClaims(c *observe.Cluster, reader claimReader, err error) {
-	if !IsDenied(err) {
+	if !kube.IsDenied(err) {
 		c.AddInspectionGap(reader.objects, humanize.Line(err.Error()))
 		return
 	}
@@ -71,12 +74,12 @@ func noteUnreadClaims(c *observe.Cluster, reader claimReader, err error) {
 }
 
 // readBoundTargetGroups returns the ARNs and names of the target groups whose targets the AWS Load Balancer Controller registers.
-func readBoundTargetGroups(ctx context.Context, api Getter) (map[string]bool, error) {
+func readBoundTargetGroups(ctx context.Context, api pages.Getter) (map[string]bool, error) {
 	const collection = "/apis/elbv2.k8s.aws/v1beta1"
 
 	// Every user may ask whether an API exists, but gets a refusal for a resource that it may not list even if it does not.
 	err := api.Get(ctx, collection, nil, maxPageBytes, &struct{}{})
-	if isNotFound(err) {
+	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
 
@@ -87,7 +90,7 @@ func readBoundTargetGroups(ctx context.Context, api Getter) (map[string]bool, er
 	err = eachObject(ctx, api, collection+"/targetgroupbindings", func(b binding) {
 		bound[b.Spec.TargetGroupARN], bound[b.Spec.TargetGroupName] = true, true
 	})
-	if isNotFound(err) {
+	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
 
@@ -95,7 +98,7 @@ func readBoundTargetGroups(ctx context.Context, api Getter) (map[string]bool, er
 }
 
 // readVolumesOfPods returns the IDs of the volumes that Kubernetes attaches, of which those that somebody has created have none of its tags.
-func readVolumesOfPods(ctx context.Context, api Getter) (map[string]bool, error) {
+func readVolumesOfPods(ctx context.Context, api pages.Getter) (map[string]bool, error) {
 	ids := map[string]bool{}
 	err := eachObject(ctx, api, "/api/v1/persistentvolumes", func(v struct{ Spec corev1.PersistentVolumeSource }) {
 		if v.Spec.CSI != nil {
@@ -130,7 +133,7 @@ var nameAnnotations = []string{
 }
 
 // readAnnotatedNames returns the DNS names that Services and pods ask for. kOps's dns-controller publishes a gossip name only by gossip.
-func readAnnotatedNames(ctx context.Context, api Getter) (map[string]bool, error) {
+func readAnnotatedNames(ctx context.Context, api pages.Getter) (map[string]bool, error) {
 	type object struct {
 		Metadata struct{ Annotations map[string]string }
 	}

@@ -2,23 +2,23 @@ package workloads
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/observe/webhooks"
 )
 
 // ReadWebhooks checks the admission webhooks, and nothing else. It calls readSpec only if there is one that could be a risk.
-func ReadWebhooks(ctx context.Context, api Getter, readSpec func(context.Context) (*observe.Cluster, error)) ([]audit.Webhook, error) {
+func ReadWebhooks(ctx context.Context, api pages.Getter, readSpec func(context.Context) (*observe.Cluster, error)) ([]audit.Webhook, error) {
 	x, err := readWebhookIndex(ctx, api)
 	if err != nil || len(x.Configurations) == 0 {
 		return nil, err
@@ -53,24 +53,11 @@ func ReadWebhooks(ctx context.Context, api Getter, readSpec func(context.Context
 	return x.judge(stored), nil
 }
 
-// IsDenied reports whether a read has failed because the kubeconfig's user lacks a permission.
-func IsDenied(err error) bool {
-	refusal, ok := errors.AsType[*kube.StatusError](err)
-
-	return ok && refusal.Denied()
-}
-
-func isNotFound(err error) bool {
-	refusal, ok := errors.AsType[*kube.StatusError](err)
-
-	return ok && refusal.NotFound()
-}
-
 // webhookIndex collects what [webhooks.Judge] needs. It has only the configurations that could be a risk; without one it needs no pods.
 type webhookIndex struct{ webhooks.Cluster }
 
 // readWebhookIndex reads all but the pods. After an error, the index is empty.
-func readWebhookIndex(ctx context.Context, api Getter) (*webhookIndex, error) {
+func readWebhookIndex(ctx context.Context, api pages.Getter) (*webhookIndex, error) {
 	x := &webhookIndex{}
 	if err := x.read(ctx, api); err != nil {
 		return &webhookIndex{}, err
@@ -79,7 +66,7 @@ func readWebhookIndex(ctx context.Context, api Getter) (*webhookIndex, error) {
 	return x, nil
 }
 
-func (x *webhookIndex) read(ctx context.Context, api Getter) error {
+func (x *webhookIndex) read(ctx context.Context, api pages.Getter) error {
 	for _, kind := range []string{webhooks.Mutating, webhooks.Validating} {
 		err := eachObject(ctx, api, "/apis/admissionregistration.k8s.io/v1/"+kind+"s", func(c webhooks.Configuration) {
 			if slices.ContainsFunc(c.Webhooks, webhooks.Webhook.CanDeadlock) {
@@ -87,7 +74,7 @@ func (x *webhookIndex) read(ctx context.Context, api Getter) error {
 				x.Configurations = append(x.Configurations, c)
 			}
 		})
-		if err != nil && !isNotFound(err) { // the API group can be turned off
+		if err != nil && !apierrors.IsNotFound(err) { // the API group can be turned off
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/shell"
@@ -101,7 +101,7 @@ func (a realAPI) awaitAdmitted(want string) {
 func (a realAPI) webhooks() []audit.Webhook {
 	a.Helper()
 	spec := &cluster.Cluster{Networking: "cilium", Groups: []cluster.Group{{Role: cluster.RoleControlPlane, MinSize: 1, MaxSize: 1}}}
-	found, err := workloads.ReadWebhooks(a.Context(), typed.Reader{Client: a.Typed}, func(context.Context) (*observe.Cluster, error) {
+	found, err := workloads.ReadWebhooks(a.Context(), kube.Reader{Client: a.Typed}, func(context.Context) (*observe.Cluster, error) {
 		return &observe.Cluster{Spec: spec}, nil
 	})
 	a.must(err)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"net/url"
 	"path"
 	"slices"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/access"
@@ -125,7 +125,7 @@ func readIndexes(ctx context.Context, c *observe.Cluster, api API, o Options) (x
 // noteFailedRead records a read without which no migration starts, unless err is nil.
 func noteFailedRead(c *observe.Cluster, what string, err error) {
 	switch {
-	case IsDenied(err):
+	case kube.IsDenied(err):
 		c.AddDeniedRead(what, humanize.Line(err.Error())+"; "+access.Advice)
 	case err != nil:
 		c.AddInspectionGap(what, humanize.Line(err.Error()))
@@ -267,8 +267,8 @@ type nodeSummary struct {
 }
 
 // eachObject visits the objects of a collection, a page at a time.
-func eachObject[T any](ctx context.Context, api Getter, collection string, visit func(T)) error {
-	if err := pages.Each(ctx, api, collection, url.Values{"limit": {"500"}}, visit); err != nil {
+func eachObject[T any](ctx context.Context, api pages.Getter, collection string, visit func(T)) error {
+	if err := pages.Each(ctx, api, collection, metav1.ListOptions{}, visit); err != nil {
 		return fmt.Errorf("list %s: %w", path.Base(collection), err)
 	}
 	return nil

@@ -12,12 +12,13 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 )
 
 // Config configures a [Guard]. All fields but Cloud and Resumed are required.
 type Config struct {
-	API API
+	API pages.Getter
 	// Cloud is nil if the load balancers cannot be asked. A new target then counts after [Registration] and [HealthCheck].
 	Cloud Cloud
 	// Timeout bounds each wait.

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/traffic"
 )
@@ -77,8 +77,8 @@ func (s *site) Get(_ context.Context, path string, _ url.Values, _ int64, answer
 		services = append(services, corev1.Service{Spec: corev1.ServiceSpec{Selector: map[string]string{"app.kubernetes.io/name": "aws-load-balancer-controller"}}})
 	}
 
-	*answer.(*corev1.ServiceList) = corev1.ServiceList{Items: services}
-	return s.listErr
+	list, err := json.Marshal(corev1.ServiceList{Items: services})
+	return cmp.Or(s.listErr, err, json.Unmarshal(list, answer))
 }
 
 // putBehindIngress binds a Service to a target group, with the fields of the CustomResourceDefinition in kOps's add-on.
@@ -158,7 +158,9 @@ func TestANodeStaysInTheLoadBalancerOfAService(t *testing.T) {
 	checkWaits(t, wait, []waitCase{
 		{"the replacement is never used", func(*site) {}, timeout},
 		{"the cloud does not answer", func(s *site) { s.readErr = cloud.ErrTransient }, timeout},
-		{"the API server does not answer", func(s *site) { s.listErr = &kube.StatusError{Code: http.StatusBadGateway} }, timeout},
+		{"the API server does not answer", func(s *site) {
+			s.listErr = &apierrors.StatusError{ErrStatus: metav1.Status{Code: http.StatusBadGateway}}
+		}, timeout},
 		{"the load balancer is not the cloud's", func(s *site) { s.readErr = cloud.ErrNotFound }, traffic.Registration},
 		{"its targets may not be read", func(s *site) { s.readErr = cloud.ErrDenied }, traffic.Registration},
 
@@ -170,7 +172,9 @@ func TestANodeStaysInTheLoadBalancerOfAService(t *testing.T) {
 		{"the Service has never got a load balancer", func(s *site) { s.service.Status = corev1.ServiceStatus{} }, 0},
 		{"the Service has only node ports", func(s *site) { s.service.Spec.Type = corev1.ServiceTypeNodePort }, 0},
 		{"the targets are pods", func(s *site) { s.targets = []cloud.Target{{ID: "10.0.0.1", Health: cloud.TargetHealthy}} }, 0},
-		{"Services may not be listed", func(s *site) { s.listErr = &kube.StatusError{Code: http.StatusForbidden} }, 0},
+		{"Services may not be listed", func(s *site) {
+			s.listErr = &apierrors.StatusError{ErrStatus: metav1.Status{Code: http.StatusForbidden}}
+		}, 0},
 	})
 }
 
@@ -218,12 +222,21 @@ func TestTheLoadBalancerOfAnIngressKeepsAHealthyTarget(t *testing.T) {
 	toNodes := func(s *site) { s.putBehindIngress("web", "instance") }
 	checkWaits(t, leave, []waitCase{
 		{"the new node is never used", toNodes, timeout},
-		{"the bindings cannot be listed now", func(s *site) { toNodes(s); s.bindingErr = &kube.StatusError{Code: http.StatusBadGateway} }, timeout},
+		{"the bindings cannot be listed now", func(s *site) {
+			toNodes(s)
+			s.bindingErr = &apierrors.StatusError{ErrStatus: metav1.Status{Code: http.StatusBadGateway}}
+		}, timeout},
 
 		{"the new node is used", func(s *site) { toNodes(s); s.targets[1].Health = cloud.TargetHealthy }, 0},
 		{"the bound Service is gone", func(s *site) { s.putBehindIngress("other", "instance") }, 0},
-		{"the bindings may not be listed", func(s *site) { toNodes(s); s.bindingErr = &kube.StatusError{Code: http.StatusForbidden} }, 0},
-		{"there is no such resource", func(s *site) { toNodes(s); s.bindingErr = &kube.StatusError{Code: http.StatusNotFound} }, 0},
+		{"the bindings may not be listed", func(s *site) {
+			toNodes(s)
+			s.bindingErr = &apierrors.StatusError{ErrStatus: metav1.Status{Code: http.StatusForbidden}}
+		}, 0},
+		{"there is no such resource", func(s *site) {
+			toNodes(s)
+			s.bindingErr = &apierrors.StatusError{ErrStatus: metav1.Status{Code: http.StatusNotFound}}
+		}, 0},
 	})
 
 	evict := func(ctx context.Context, s *site) error { return s.guard().AwaitEviction(ctx, s.pods[0]) }

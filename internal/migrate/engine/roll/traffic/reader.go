@@ -70,9 +70,8 @@ func (r *reader) listServices(ctx context.Context) ([]service, error) {
 	services, err := listServices(ctx, r.API, func() {
 		r.reportOnce("Muster is not allowed to list TargetGroupBindings, so it does not wait for the load balancers of Ingresses and Gateways")
 	})
-	refusal, _ := errors.AsType[*kube.StatusError](err)
 	switch {
-	case refusal != nil && refusal.Denied():
+	case kube.IsDenied(err):
 		r.reportOnce("Muster is not allowed to list Services, so it does not wait for their load balancers")
 	case err != nil:
 		return nil, err

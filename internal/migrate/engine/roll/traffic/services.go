@@ -2,20 +2,16 @@ package traffic
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/url"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/kube/pages"
 )
-
-// API reads objects of the Kubernetes API.
-type API interface {
-	Get(ctx context.Context, path string, query url.Values, limit int64, answer any) error
-}
 
 // A service is a Service that takes traffic from outside the cluster.
 type service struct {
@@ -32,51 +28,40 @@ type service struct {
 	toPods bool
 }
 
-// maxPage bounds one page of Services, in bytes.
-const maxPage = 64 << 20
+// maxBindings bounds the list of TargetGroupBindings, in bytes.
+const maxBindings = 64 << 20
 
 // listServices returns the Services that have a load balancer, and those whose node ports work only on the nodes of their pods.
 // denied is told if the load balancers of Ingresses and Gateways cannot be found.
-func listServices(ctx context.Context, api API, denied func()) ([]service, error) {
+func listServices(ctx context.Context, api pages.Getter, denied func()) ([]service, error) {
 	var all []service
 	unbalanced := map[types.NamespacedName]service{}
 	hasController := false
 
-	query := url.Values{"limit": {"500"}}
-	for {
-		var page corev1.ServiceList
-		if err := api.Get(ctx, "api/v1/services", query, maxPage, &page); err != nil {
-			return nil, fmt.Errorf("list Services: %w", err)
+	err := pages.Each(ctx, api, "api/v1/services", metav1.ListOptions{}, func(item corev1.Service) {
+		s := summarizeService(item)
+		if s.address != "" || s.local {
+			all = append(all, s)
+		}
+		if s.address == "" {
+			unbalanced[types.NamespacedName{Namespace: s.namespace, Name: s.name}] = s
 		}
 
-		for _, item := range page.Items {
-			s := summarizeService(item)
-			if s.address != "" || s.local {
-				all = append(all, s)
-			}
-			if s.address == "" {
-				unbalanced[types.NamespacedName{Namespace: s.namespace, Name: s.name}] = s
-			}
-
-			// The Service of its webhook (v1.36.2:upup/models/cloudup/resources/addons/aws-load-balancer-controller.addons.k8s.io).
-			hasController = hasController || s.selector["app.kubernetes.io/name"] == "aws-load-balancer-controller"
-		}
-
-		if page.Continue == "" {
-			break
-		}
-		query.Set("continue", page.Continue)
+		// The Service of its webhook (v1.36.2:upup/models/cloudup/resources/addons/aws-load-balancer-controller.addons.k8s.io).
+		hasController = hasController || s.selector["app.kubernetes.io/name"] == "aws-load-balancer-controller"
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list Services: %w", err)
 	}
 	if !hasController {
 		return all, nil
 	}
 
 	bound, err := listBoundServices(ctx, api, unbalanced)
-	refusal, _ := errors.AsType[*kube.StatusError](err)
 	switch {
-	case refusal != nil && refusal.Denied():
+	case kube.IsDenied(err):
 		denied()
-	case refusal != nil && refusal.NotFound(): // the controller has been removed
+	case apierrors.IsNotFound(err): // the controller has been removed
 	case err != nil:
 		return nil, fmt.Errorf("list TargetGroupBindings: %w", err)
 	}
@@ -86,7 +71,7 @@ func listServices(ctx context.Context, api API, denied func()) ([]service, error
 
 // listBoundServices returns those of some Services that the AWS Load Balancer Controller keeps in a target group. It creates a
 // TargetGroupBinding for each backend of an Ingress or a Gateway.
-func listBoundServices(ctx context.Context, api API, among map[types.NamespacedName]service) (bound []service, _ error) {
+func listBoundServices(ctx context.Context, api pages.Getter, among map[types.NamespacedName]service) (bound []service, _ error) {
 	var bindings struct {
 		Items []struct {
 			Metadata struct{ Namespace, Name string }
@@ -96,7 +81,7 @@ func listBoundServices(ctx context.Context, api API, among map[types.NamespacedN
 			}
 		}
 	}
-	if err := api.Get(ctx, "apis/elbv2.k8s.aws/v1beta1/targetgroupbindings", nil, maxPage, &bindings); err != nil {
+	if err := api.Get(ctx, "apis/elbv2.k8s.aws/v1beta1/targetgroupbindings", nil, maxBindings, &bindings); err != nil {
 		return nil, err
 	}
 

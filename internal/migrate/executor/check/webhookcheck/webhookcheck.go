@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/access"
@@ -40,7 +40,7 @@ func Require(ctx context.Context, env *step.Env, s plan.Planned, logf func(strin
 	case err != nil && env.IsAPIDown(ctx):
 		logf(notChecked + humanize.Line(err.Error()))
 		return ctx.Err()
-	case workloads.IsDenied(err):
+	case kube.IsDenied(err):
 		return retry.Permanent(fmt.Errorf(unknown+"; %s", err, access.Advice))
 	case err != nil:
 		return fmt.Errorf(unknown, err)
@@ -94,5 +94,5 @@ func read(ctx context.Context, env *step.Env, s plan.Planned) ([]audit.Webhook, 
 		return observe.ReadStore(ctx, env.Store, env.Problem.Cluster)
 	}
 
-	return workloads.ReadWebhooks(ctx, typed.Reader{Client: env.Kube}, readSpec)
+	return workloads.ReadWebhooks(ctx, kube.Reader{Client: env.Kube}, readSpec)
 }

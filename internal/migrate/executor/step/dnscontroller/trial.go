@@ -5,9 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
@@ -29,11 +30,11 @@ func TryKeep(ctx context.Context, api *kube.Client) (refusals string, _ error) {
 		err := api.Try(trying, kube.DryRunOfMergePatch(o.path, fieldManager, json.RawMessage(keepPatch)), maxObjectBytes, new(struct{}))
 		cancel()
 
-		status, isAnswer := errors.AsType[*kube.StatusError](err)
+		status, isAnswer := errors.AsType[*apierrors.StatusError](err)
 		switch {
-		case err == nil, isAnswer && status.NotFound(): // the step's precondition is that dns-controller is deployed
+		case err == nil, apierrors.IsNotFound(err): // the step's precondition is that dns-controller is deployed
 		case isAnswer && isRefusal(status):
-			refusals += "\n  " + o.name + ": " + humanize.Escape(status.Message)
+			refusals += "\n  " + o.name + ": " + humanize.Escape(status.Error())
 		default:
 			unknown = append(unknown, fmt.Errorf("%s: %w", o.name, err))
 		}
@@ -42,6 +43,6 @@ func TryKeep(ctx context.Context, api *kube.Client) (refusals string, _ error) {
 }
 
 // isRefusal reports whether the patch itself would get the response to its dry run. An admission webhook chooses its own status.
-func isRefusal(status *kube.StatusError) bool {
-	return status.Code == http.StatusForbidden || status.Code == http.StatusUnprocessableEntity || strings.Contains(status.Message, "denied the request")
+func isRefusal(err error) bool {
+	return apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || strings.Contains(err.Error(), "denied the request")
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -53,7 +53,7 @@ func (k keeper) advance(ctx context.Context, a *attempt) {
 
 	_, isOfACopy := errors.AsType[*store.Error](err)
 	a.problem = humanize.Line(err.Error())
-	a.isOver = retry.IsPermanent(err) || liveaddons.IsDenied(err) || isOfACopy && !retry.IsUnanswered(err) || a.refusals >= maxRefusals
+	a.isOver = retry.IsPermanent(err) || isOfACopy && !retry.IsUnanswered(err) || a.refusals >= maxRefusals
 }
 
 // edit fails unless the object has its edits, and kOps will not apply it again.
@@ -93,7 +93,7 @@ func (k keeper) edit(ctx context.Context, a *attempt) (err error) {
 
 // observe returns an object as it is now, and what makes the edits again that kOps has undone. If there are any, it first stores since when.
 func (r *Record) observe(ctx context.Context, o *object, copies []addondiff.Copy) (addondiff.Object, addondiff.Restoration, error) {
-	live, err := liveaddons.Get(ctx, typed.Reader{Client: r.env.Kube}, copies[len(copies)-1].Object)
+	live, err := liveaddons.Get(ctx, kube.Reader{Client: r.env.Kube}, copies[len(copies)-1].Object)
 	if err != nil {
 		return nil, addondiff.Restoration{}, err
 	}
@@ -133,7 +133,7 @@ func (r *Record) NoteMissingEdits(ctx context.Context) {
 
 // patch fails unless the object has the edits afterwards. Its error lacks the API server's message, which may quote a secret.
 func (k keeper) patch(ctx context.Context, a *attempt, live addondiff.Object, patch []addondiff.Operation) error {
-	path, err := liveaddons.PathOf(ctx, typed.Reader{Client: k.env.Kube}, live)
+	path, err := liveaddons.PathOf(ctx, kube.Reader{Client: k.env.Kube}, live)
 	if err != nil {
 		return err
 	}

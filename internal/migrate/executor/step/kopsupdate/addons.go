@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
 	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/change/shown"
@@ -27,7 +28,7 @@ func storedAddonStop(env *step.Env) step.Record {
 // A rollback may, if the API is down or the user lacks a permission. A migration may leave out only the operator's own objects, and only
 // if no user of the run could read them. Otherwise a user with a narrower role would undo an edit that another was to be shown.
 func (u Update) maySkipAddons(ctx context.Context, cause error) bool {
-	if !liveaddons.IsDenied(cause) {
+	if !kube.IsDenied(cause) {
 		return u.IsUrgent(ctx)
 	}
 	if u.Rollback {

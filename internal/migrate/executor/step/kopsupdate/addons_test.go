@@ -5,8 +5,10 @@ import (
 	"net/http"
 	"testing"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/change/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
@@ -53,7 +55,7 @@ func TestWhoMayGoOnWithoutReadingTheAddons(t *testing.T) {
 			}
 		}
 
-		denial := &kube.StatusError{Code: http.StatusForbidden}
+		denial := &apierrors.StatusError{ErrStatus: metav1.Status{Code: http.StatusForbidden}}
 		if got := u.maySkipAddons(t.Context(), denial); got != c.rollback {
 			t.Errorf("%s, without a required permission: got %t", what, got)
 		}

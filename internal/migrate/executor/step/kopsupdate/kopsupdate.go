@@ -20,10 +20,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
-	"github.com/muster-dev/muster/internal/migrate/change/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/change/preview"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -130,7 +130,7 @@ func explainFailedReview(err error) error {
 	}
 	if unread, ofAddons := errors.AsType[*change.AddonError](err); ofAddons {
 		advice := ""
-		if liveaddons.IsDenied(unread.Err) {
+		if kube.IsDenied(unread.Err) {
 			advice = "; resume as a user who may get and list the objects of kOps's add-ons; " + access.Advice
 		}
 		return fmt.Errorf("nothing was updated, because it is unknown whether that would undo an edit of an add-on: %w%s", unread.Err, advice)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/change"
 	"github.com/muster-dev/muster/internal/migrate/change/drift"
@@ -127,7 +127,7 @@ func (u Update) newReviewer(ctx context.Context, seen step.Snapshot, logf func(s
 		Overrides: u.Env.Shell.LifecycleOverrides, NewCredentials: u.Env.NewCredentials, MayLackDigest: mayLack,
 	}
 	if u.Env.Kube != nil {
-		r.API = typed.Reader{Client: u.Env.Kube}
+		r.API = kube.Reader{Client: u.Env.Kube}
 	}
 	r.SkipAddons = func(ctx context.Context, cause error) bool {
 		skips := u.maySkipAddons(ctx, cause)

@@ -10,10 +10,14 @@ import (
 	"strings"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/kube/pages"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -139,36 +143,24 @@ func describeConnections(ctx context.Context, env *step.Env, lb cloud.LoadBalanc
 	}
 }
 
+// mentionsPageSize keeps a page of the largest ConfigMaps, which have 1 MiB, within the bound of [pages.Each].
+const mentionsPageSize = 50
+
 // findMentions returns, as NAMESPACE/NAME, the objects of a core resource that have a host name anywhere in them.
 func findMentions(ctx context.Context, client typed.Client, resource, host string) (found []string, _ error) {
 	if client == nil {
 		return nil, step.ErrNoKube
 	}
-	for next := ""; ; {
-		data, err := client.CoreV1().RESTClient().Get().Resource(resource).Param("limit", "100").Param("continue", next).
-			SetHeader("Accept", "application/json").DoRaw(ctx)
-		var page struct {
-			Metadata struct{ Continue string }
-			Items    []json.RawMessage
+
+	err := pages.Each(ctx, kube.Reader{Client: client}, "/api/v1/"+resource, metav1.ListOptions{Limit: mentionsPageSize}, func(item json.RawMessage) {
+		var object struct {
+			Metadata struct{ Namespace, Name string }
 		}
-		if err == nil {
-			err = json.Unmarshal(data, &page)
+		if bytes.Contains(bytes.ToLower(item), []byte(strings.ToLower(host))) && json.Unmarshal(item, &object) == nil {
+			found = append(found, object.Metadata.Namespace+"/"+object.Metadata.Name)
 		}
-		if err != nil {
-			return found, err
-		}
-		for _, item := range page.Items {
-			var object struct {
-				Metadata struct{ Namespace, Name string }
-			}
-			if bytes.Contains(bytes.ToLower(item), []byte(strings.ToLower(host))) && json.Unmarshal(item, &object) == nil {
-				found = append(found, object.Metadata.Namespace+"/"+object.Metadata.Name)
-			}
-		}
-		if next = page.Metadata.Continue; next == "" {
-			return found, nil
-		}
-	}
+	})
+	return found, err
 }
 
 func joinFirstFew(names []string) string {

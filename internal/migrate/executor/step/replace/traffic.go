@@ -11,7 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll/traffic"
@@ -46,7 +46,7 @@ type guardedWorkers struct {
 // guardWorkers makes a roll of workers keep the healthy targets of each load balancer.
 func (c *rollCluster) guardWorkers(config *roll.Config) {
 	settings := traffic.Config{
-		API: typed.Reader{Client: c.env.Kube}, Timeout: max(config.JoinTimeout, trafficTimeout),
+		API: kube.Reader{Client: c.env.Kube}, Timeout: max(config.JoinTimeout, trafficTimeout),
 		Resumed: config.Rollback || len(config.Journal.Unfinished) > 0, Awaiting: c.sup.Awaiting, Log: c.sup.Log,
 	}
 	if c.env.OnAWS() {
