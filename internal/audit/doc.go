@@ -5,6 +5,10 @@
 // The package reads nothing itself: [Input] has the spec, the cloud, the state store and the results of probes, any of
 // which may be missing. Migrations are planned by package plan.
 //
+// The files are named by subject: input (what was observed), join (whether nodes join and survive a reboot), checks (what yields
+// findings), findings (their rules, order and acceptance), and upgrade (what a newer kOps needs). They are one package, since all are
+// methods of one [Input] or [Report].
+//
 // Invariants: the package is pure (no I/O, no clock). What could not be observed is listed as unknown and never passes.
 // The ID of a rule never changes its meaning. Every rule has a page in docs/findings, a test that triggers it and one
 // that does not.
