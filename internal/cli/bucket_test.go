@@ -27,7 +27,7 @@ func TestEveryCommandSaysThatThereIsNoBucket(t *testing.T) {
 	for _, line := range []string{
 		"audit cluster", "describe cluster", "plan cluster", "get clusters", "get ig", "export cluster", "validate cluster",
 		"edit cluster --set spec.kubernetesVersion=1.34.3 -y", "create cluster --cloud aws --zones us-east-1a --kubernetes-version 1.34.2 -y",
-		"reconcile cluster", "reconcile status", "reconcile approve", "reconcile rollback", "report cluster", "journal", "fleet audit",
+		"reconcile cluster", "status", "approve", "rollback", "report cluster", "journal", "fleet audit",
 	} {
 		var out bytes.Buffer
 		code := cli.Run(t.Context(), console.Streams{In: strings.NewReader(""), Out: &out, Err: &out}, strings.Fields(line))

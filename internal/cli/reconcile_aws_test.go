@@ -55,8 +55,8 @@ func TestAWSARunIsNotResumedInAnotherAccount(t *testing.T) {
 	_, err = j.Append(t.Context(), journal.Writer{By: "ada", Token: 1}, journal.Entry{Kind: journal.Begun, Detail: begun})
 	must(err)
 
-	for _, command := range []string{"cluster", "cluster --shadow", "cluster --yes", "rollback --yes", "abort --yes"} {
-		muster(cli.ExitUsage, "began in AWS account 111111111111, and these credentials are for 123456789012", strings.Fields("reconcile "+command)...)
+	for _, command := range []string{"reconcile cluster", "reconcile cluster --shadow", "reconcile cluster --yes", "rollback --yes", "reconcile abort --yes"} {
+		muster(cli.ExitUsage, "began in AWS account 111111111111, and these credentials are for 123456789012", strings.Fields(command)...)
 	}
 	muster(cli.ExitOK, "1 entry", "journal")
 }

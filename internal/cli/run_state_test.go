@@ -56,7 +56,7 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 		setUp   func(*runSetup)
 	}{
 		{"in an action", journal.StateRunning, "reconcile pause", func(s *runSetup) { inStep3(s); s.startBusy(onward) }},
-		{"a process waits for approval", journal.StateAwaitingApproval, "reconcile approve", func(s *runSetup) {
+		{"a process waits for approval", journal.StateAwaitingApproval, "approve", func(s *runSetup) {
 			s.past(forward, approval, false)
 			s.start(onward, nothing)
 			s.await("the process waits", func() bool { return strings.Contains(s.muster("journal"), "waits for approval") })
@@ -65,7 +65,7 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 		{"exited, and approved since", journal.StateNotRunning, "reconcile cluster", func(s *runSetup) {
 			s.past(forward, approval, false)
 			s.run(onward, nothing)
-			s.muster("reconcile approve")
+			s.muster("approve")
 		}},
 		{"a process waits for a manual step", journal.StateAwaitingManual, "", func(s *runSetup) { inStep3(s); s.start(onward, manual) }},
 		{"exited for a manual step", journal.StateAwaitingManual, "reconcile cluster", func(s *runSetup) { inStep3(s); s.run(onward, manual) }},
@@ -121,7 +121,7 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 			s := newRunSetup(t, file)
 			tt.setUp(s)
 			s.compareViews(tt.state)
-			if text := s.muster("reconcile status"); !strings.Contains(text, " muster "+tt.command) {
+			if text := s.muster("status"); !strings.Contains(text, " muster "+tt.command) {
 				t.Errorf("status does not suggest muster %s:\n%s", tt.command, text)
 			}
 		})
@@ -151,7 +151,7 @@ func TestStatusDoesNotAdviseAResumeThatWouldBeRefused(t *testing.T) {
 	}
 	s := newRunSetup(t, file)
 	s.past(journal.BegunDetail{Pass: 1, Direction: journal.Forward}, 1, true)
-	text := s.muster("reconcile status")
+	text := s.muster("status")
 	if strings.Contains(text, "muster reconcile cluster") || !strings.Contains(text, "muster reconcile abort") || !strings.Contains(text, "finds the plan unsafe") {
 		t.Errorf("want the reason and the abort, and no resume:\n%s", text)
 	}
@@ -179,7 +179,7 @@ var ages = regexp.MustCompile(` \((less than )?\d+ min( ago)?\)`)
 
 func (s *runSetup) compareViews(want journal.State) {
 	var state journal.RunState
-	s.await("status has the state "+want.String(), func() bool { state = s.stateIn("reconcile status"); return state.State == want })
+	s.await("status has the state "+want.String(), func() bool { state = s.stateIn("status"); return state.State == want })
 	if state.Since.IsZero() {
 		s.t.Error("the state has no time")
 	}
@@ -188,7 +188,7 @@ func (s *runSetup) compareViews(want journal.State) {
 			s.t.Errorf("%s -o json has %+v, and status %+v", command, got, state)
 		}
 	}
-	status := s.muster("reconcile status")
+	status := s.muster("status")
 	s.t.Log("\n" + status)
 	summary, _, _ := strings.Cut(ages.ReplaceAllString(status, ""), "\n")
 	if !strings.HasPrefix(strings.ToLower(summary), want.String()+" ") {
@@ -250,7 +250,7 @@ func (s *runSetup) await(what string, isMet func() bool) {
 	s.t.Helper()
 	for deadline := time.Now().Add(time.Minute); !isMet(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			s.t.Fatalf("never: %s; status prints\n%s", what, s.muster("reconcile status"))
+			s.t.Fatalf("never: %s; status prints\n%s", what, s.muster("status"))
 		}
 	}
 }

@@ -67,7 +67,7 @@ func TestATerminalOfEightyColumnsBreaksNoWord(t *testing.T) {
 		}
 		t.Setenv("KOPS_STATE_STORE", "file://"+store)
 		t.Setenv("KOPS_CLUSTER_NAME", "atlas.k8s.local")
-		foldedBetweenWords(t, "journal", "report cluster", "reconcile status")
+		foldedBetweenWords(t, "journal", "report cluster", "status")
 	})
 }
 

@@ -239,7 +239,7 @@ func (s *ClusterStatus) phaseAndReason(c Control, readErr error) (wave.Phase, st
 	case slices.Contains(c.Skipped, s.Name):
 		return wave.Skipped, ""
 	case hasNewEntries && s.run.Pass.Direction == journal.Back:
-		return wave.Failed, "muster reconcile rollback was run"
+		return wave.Failed, "muster rollback was run"
 	case hasNewEntries && s.run.Pass.Direction == journal.Abort:
 		return wave.Failed, "muster reconcile abort was run"
 	case hasNewEntries && s.run.Ended == runstate.EndedStopped:

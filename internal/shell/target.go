@@ -27,7 +27,7 @@ func (t Target) Args() Line {
 	return Command("%s", t.Name).Flag("--state", t.State)
 }
 
-// Muster returns such a command, for example that of "reconcile status".
+// Muster returns such a command, for example that of "reconcile abort".
 func (t Target) Muster(command constant) Line { return Command("muster "+command+" %s", t.Args()) }
 
 // Flags returns the flags that name the cluster, to kOps and to Muster.

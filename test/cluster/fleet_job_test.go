@@ -36,7 +36,7 @@ func TestFleetAsAnIndexedJob(t *testing.T) {
 	host := apitest.Start(t, "host", nil)
 	apitest.Run(t, fixture.Env(t, "KUBE_CONTROLLER_MANAGER"), "--kubeconfig="+host.Admin, "--controllers=job-controller", "--leader-elect=false", "--secure-port=0")
 	f := newLabFleet(t, 3, "--max-clusters=2")
-	f.must("release", "--plan=waves.yaml", "--wave=1,2")
+	f.must("approve", "--plan=waves.yaml", "--wave=1,2")
 	k := startKubelet(f, host)
 	job := []string{"--via=kubernetes", "--image=muster-fleet", "--kubeconfig=" + host.Admin, "--job-context=host"}
 

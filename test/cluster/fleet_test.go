@@ -231,14 +231,14 @@ func (f *labFleet) killing(flags ...string) int {
 func TestFleetOfEightLabsWithAFailureAndTwentyKills(t *testing.T) {
 	f := newLabFleet(t, 8, "--max-clusters=4")
 	f.keepUp(0, 4)
-	f.must("release", "--plan=waves.yaml", "--wave=1,2")
+	f.must("approve", "--plan=waves.yaml", "--wave=1,2")
 	if code := f.killing(); code != 1 {
 		t.Errorf("exit code %d with a failure, want 1", code)
 	}
 	f.want(fleet.Halted, "dfddwwww")
 	stopped := len(entries(f.labs[1]))
 	f.keepUp(4, 8)
-	f.must("release", "--plan=waves.yaml", "--wave=3")
+	f.must("approve", "--plan=waves.yaml", "--wave=3")
 	if code := f.killing("--skip=c1.k8s.local"); code != 0 {
 		t.Errorf("exit code %d without the cluster that failed, want 0", code)
 	}
@@ -269,7 +269,7 @@ func TestFleetMovesAStoredClusterThroughItsOwnContext(t *testing.T) {
 		return nil
 	})
 	s.do(0, "fleet", "pause", "--plan=waves.yaml", "--why=an incident")
-	code, status := c.wait(), s.do(0, "reconcile", "status")
+	code, status := c.wait(), s.do(0, "status")
 	if code != 3 || !strings.Contains(status, "an incident") {
 		t.Errorf("exit code %d; want 3, and the cluster paused:\n%s", code, status)
 	}

@@ -60,7 +60,7 @@ func (r reader) reconcile(want int, line string, edits ...manual.Edit) {
 	}
 }
 
-// runStatus is part of what muster reconcile status prints in JSON.
+// runStatus is part of what muster status prints in JSON.
 type runStatus struct {
 	Run, Over        string
 	Begun            bool
@@ -76,12 +76,12 @@ type runStatus struct {
 
 func (r reader) status() (st runStatus) {
 	r.s.Helper()
-	r.JSON(&st, "reconcile", "status")
+	r.JSON(&st, "status")
 	return st
 }
 
 func (r reader) hasRun() bool {
-	_, err := r.Muster("reconcile", "status")
+	_, err := r.Muster("status")
 	return err == nil
 }
 

@@ -43,8 +43,8 @@ func (s *setup) runPlan(plan string, flags ...string) {
 		switch output := c.output(); {
 		case code == 0:
 			return
-		case code == 3 && strings.Contains(output, "muster reconcile approve"):
-			s.do(0, "reconcile", "approve")
+		case code == 3 && strings.Contains(output, "muster approve"):
+			s.do(0, "approve")
 		default:
 			s.Fatalf("muster %s exits %d; want 0, or 3 at a hold", strings.Join(c.args, " "), code)
 		}

@@ -89,7 +89,7 @@ func checkResume(w *workdir) {
 		}
 		return
 	}
-	for done, want := range map[int]string{0: "make a new plan with muster plan", 7: "muster reconcile rollback"} {
+	for done, want := range map[int]string{0: "make a new plan with muster plan", 7: "muster rollback"} {
 		refusal, ok := errors.AsType[*plan.FileError](f.Resumable(w.Context(), file, shell.Target{Name: f.Problem.Cluster}, done))
 		if !ok {
 			w.Fatalf("a run resumes after %d steps", done)

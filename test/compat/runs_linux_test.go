@@ -31,7 +31,7 @@ func checkRun(w *workdir) {
 	run := w.glob(objects + "runs/*")[0]
 
 	w.keepsProgress("status.txt", path.Base(run))
-	status := decode[map[string]json.RawMessage](w, w.run(0, "muster reconcile status -o json").stdout)
+	status := decode[map[string]json.RawMessage](w, w.run(0, "muster status -o json").stdout)
 	w.keepsValues(objects+"lock", string(status["lock"]))
 	w.keepsValues(run+"/control", string(status["control"]))
 	w.contains(string(status["plan"]), decode[struct{ ID string }](w, w.read(run+"/plan.json")).ID)
@@ -40,7 +40,7 @@ func checkRun(w *workdir) {
 	journal := w.keepsJournal(run)
 	w.contains(w.run(0, "muster journal").stdout, " (times in UTC)")
 
-	w.run(0, "muster reconcile release") // the first write moves the objects of 4a151cb
+	w.run(0, "muster approve") // the first write moves the objects of 4a151cb
 	w.contains(w.read(w.glob("store/atlas.k8s.local/backups/muster/runs/*/control")[0]), "8 roll-control-plane", "10 narrow")
 	if w.run(0, "muster journal -o json").stdout != journal {
 		w.Error("an approval changed the journal")
@@ -54,7 +54,7 @@ func (w *workdir) keepsProgress(file, id string) string {
 	if done == "" {
 		w.Fatalf("%s does not say how many steps are done", file)
 	}
-	status := w.run(0, "muster reconcile status").stdout
+	status := w.run(0, "muster status").stdout
 	w.contains(status, id, done)
 	return status
 }
@@ -80,7 +80,7 @@ func (w *workdir) keepsRun(dir string, flags ...string) {
 	run := w.glob(dir + "/store/atlas.k8s.local/backups/muster/runs/*")[0]
 	w.contains(w.read(dir+"/status.txt"), flags...)
 	w.contains(w.keepsProgress(dir+"/status.txt", path.Base(run)), flags...)
-	w.keepsValues(dir+"/status.json", w.run(0, "muster reconcile status -o json").stdout)
+	w.keepsValues(dir+"/status.json", w.run(0, "muster status -o json").stdout)
 	w.keepsJournal(run)
 
 	f, err := plan.Read(w.Context(), "plan.json", []byte(w.read(run+"/plan.json")), "atlas.k8s.local")
@@ -111,7 +111,7 @@ func checkRunViaTerraform(w *workdir) {
 func checkGateCommands(w *workdir) {
 	asks := func(store string) bool {
 		w.useStore(store)
-		return strings.Contains(w.run(0, "muster reconcile status").stdout, "--gate-exec")
+		return strings.Contains(w.run(0, "muster status").stdout, "--gate-exec")
 	}
 	if asks("store") || asks("run-kops/store") {
 		w.Error("the commands in the cache are not found")
@@ -136,7 +136,7 @@ func checkLabStatus(w *workdir) {
 
 func checkStatusJSON(w *workdir) {
 	w.useStore("store")
-	w.keepsValues("status.json", w.run(0, "muster reconcile status -o json").stdout)
+	w.keepsValues("status.json", w.run(0, "muster status -o json").stdout)
 }
 
 func checkSignedReport(w *workdir) {

@@ -66,13 +66,18 @@ func (c *cluster) migrateReacting(to string, react func(line string)) {
 
 // reconcile returns a subcommand of muster reconcile that changes the cluster.
 func (c *cluster) reconcile(args ...string) *exec.Cmd {
+	return c.changingCommand(append([]string{"reconcile"}, args...)...)
+}
+
+// changingCommand returns a command of Muster's that runs a plan, with the flags that this cluster needs.
+func (c *cluster) changingCommand(args ...string) *exec.Cmd {
 	if c.usesTerraform {
 		args = append(args, "--terraform", openTofu, "--target-dir", terraformDir)
 	}
 	if c.floatingIPs {
 		args = append(args, c.agentFlags()...)
 	}
-	return c.command(muster, slices.Concat([]string{"reconcile"}, args, []string{"--yes", "--kops", c.newKops()}, checkFlags())...)
+	return c.command(muster, slices.Concat(args, []string{"--yes", "--kops", c.newKops()}, checkFlags())...)
 }
 
 // checkFlags make a run measure from the workers, and stop after any action that leaves an instance group unable to launch a node.
@@ -81,8 +86,8 @@ func checkFlags() []string {
 }
 
 func (c *cluster) approveAll(line string) {
-	if strings.Contains(line, "muster reconcile approve") {
-		c.run(muster, "reconcile", "approve")
+	if strings.Contains(line, "muster approve") {
+		c.run(muster, "approve")
 	}
 }
 

@@ -13,7 +13,7 @@ const exitYourTurn = 3
 
 var (
 	stepLine     = regexp.MustCompile(`^step +(\d+)/\d+`)
-	approvalLine = regexp.MustCompile(`muster reconcile approve .*--step (\d+)`)
+	approvalLine = regexp.MustCompile(`muster approve .*--step (\d+)`)
 )
 
 // runUntil starts or resumes plan.yaml, and approves what it asks for until a number of steps are done. Then no muster
@@ -45,6 +45,6 @@ func (c *cluster) runUntil(done int) {
 		case code == 0, nextNeedsApproval:
 			return
 		}
-		c.run(muster, "reconcile", "approve")
+		c.run(muster, "approve")
 	}
 }

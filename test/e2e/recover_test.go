@@ -53,8 +53,8 @@ func recoverWhereNoRollbackHelps(c *cluster) {
 	c.disturb(func() {
 		c.replaceFirstNodeInVain()
 		var advice string // by then the restored instance has booted, and etcd-manager has made its five attempts
-		c.exitCode(c.reconcile("rollback", "--kops-before", kops135, "--join-timeout=6m"), func(line string) { advice += line + "\n" })
-		c.wantMatches("the rollback", advice, "no rollback can help", `aws --region \S+ ec2 describe-volumes`, `muster reconcile rollback .*--yes$`)
+		c.exitCode(c.changingCommand("rollback", "--kops-before", kops135, "--join-timeout=6m"), func(line string) { advice += line + "\n" })
+		c.wantMatches("the rollback", advice, "no rollback can help", `aws --region \S+ ec2 describe-volumes`, `muster rollback .*--yes$`)
 
 		c.aws.SetFaults(aws.Faults{})
 		stuck := c.running(controlPlane)[0]
@@ -62,7 +62,7 @@ func recoverWhereNoRollbackHelps(c *cluster) {
 			c.Fatal("etcd-manager has not given up, so the scenario does not show that the advice is needed")
 		}
 		c.followAdviceToTerminate(advice)
-		c.follow(c.reconcile("rollback", "--join-timeout=15m"), c.wantNoNodeLeft)
+		c.follow(c.changingCommand("rollback", "--join-timeout=15m"), c.wantNoNodeLeft)
 	})
 	c.wantRecovered()
 }
@@ -102,10 +102,10 @@ func (c *cluster) replaceFirstNodeInVain() (old *vpc.Instance) {
 // wantOutageShown checks that status and the report name the node that Muster terminated, and show its successor.
 func (c *cluster) wantOutageShown(old *vpc.Instance) {
 	successor := c.running(controlPlane)[0]
-	for _, args := range [][]string{{"reconcile", "status"}, {"report", "cluster"}} {
+	for _, args := range [][]string{{"status"}, {"report", "cluster"}} {
 		out, _ := c.command(muster, args...).Output() // a report on an unfinished run has an exit code of its own
 		c.wantMatches(strings.Join(args, " "), string(out), `Muster terminated the control-plane node `+old.ID+` at \d\d:\d\d`,
-			successor.ID+` of \S+ is running; target health: `, `\| .*[Cc]loud-init`, `muster reconcile rollback `+clusterName+`( --\S+( \S+)?)*$`)
+			successor.ID+` of \S+ is running; target health: `, `\| .*[Cc]loud-init`, `muster rollback `+clusterName+`( --\S+( \S+)?)*$`)
 	}
 }
 

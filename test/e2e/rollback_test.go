@@ -40,7 +40,7 @@ func (c *cluster) rollBackAfter(steps, controlPlaneNodes, workers int) {
 }
 
 func (c *cluster) rollBack() {
-	c.follow(c.reconcile("rollback", "--wait", "--kops-before", c.oldKops()), func(line string) {
+	c.follow(c.changingCommand("rollback", "--wait", "--kops-before", c.oldKops()), func(line string) {
 		c.approveAll(line)
 		c.wantNoNodeLeft(line)
 	})

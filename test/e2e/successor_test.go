@@ -60,7 +60,7 @@ var successorFaults = []successorFault{
 // migrateWorkers runs a migration until the control plane is next, and approves that.
 func (c *cluster) migrateWorkers() {
 	c.runUntil(slices.Index(c.plan("none"), "roll-control-plane"))
-	c.run(muster, "reconcile", "approve")
+	c.run(muster, "approve")
 }
 
 // breakTheSuccessor runs into each fault. The run has to stop with the cause, and to leave the old node serving in its group as it was.

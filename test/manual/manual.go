@@ -2,7 +2,7 @@
 //
 // A test quotes a line in full, and fails if no page has it:
 //
-//	sh.Run(0, "muster reconcile status")
+//	sh.Run(0, "muster status")
 //
 // Whatever it changes in the line is an [Edit] beside it. [Quoted] finds these lines in the tests' source, so make test notices
 // a line of the manual that no test runs, although the tests themselves need root and minutes.

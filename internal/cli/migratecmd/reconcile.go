@@ -22,22 +22,17 @@ so the same command resumes a run that was stopped, interrupted or killed.
   muster reconcile cluster atlas.k8s.local --plan plan.yaml          a dry run
   muster reconcile cluster atlas.k8s.local --plan plan.yaml --yes    starts the run
   muster reconcile cluster atlas.k8s.local --yes                     resumes it
-  muster reconcile status atlas.k8s.local
+  muster status atlas.k8s.local
 
-Some steps wait for approval: see muster reconcile approve. With --wait=false, or
+Some steps wait for approval: see muster approve. With --wait=false, or
 without a terminal, the run exits with code 3 there and at a pause, and prints the
 command to type. Nothing has failed.
 
 ` + console.ExitCodes,
 	}
 
-	approve := NewApprove(s)
-	approve.Aliases = []string{"release"}
-
-	cmd.AddCommand(newReconcileCluster(s), newReconcileLab(s), NewStatus(s), NewPause(s), newReconcileResume(s),
-		approve, newReconcileLimit(s),
-		newReconcileAbort(s), NewRollback(s), newReconcileUnlock(s), newReconcileCleanup(s),
-		newReconcileSpecChanges(s), newReconcileSavedEdits(s))
+	cmd.AddCommand(newReconcileCluster(s), newReconcileLab(s), NewPause(s), newReconcileResume(s), newReconcileLimit(s),
+		newReconcileAbort(s), newReconcileUnlock(s), newReconcileCleanup(s), newReconcileSpecChanges(s), newReconcileSavedEdits(s))
 	return cmd
 }
 
@@ -116,7 +111,7 @@ func newReconcileAbort(s console.Streams) *cobra.Command {
 		Use:   "abort NAME [--yes]",
 		Short: "End a run and remove its temporary changes",
 		Long: `abort ends a run and removes its temporary changes, such as the temporary IAM policy.
-It does not undo other steps; for that, see muster reconcile rollback. If a node
+It does not undo other steps; for that, see muster rollback. If a node
 still needs a temporary change, the abort is refused (exit 4) and removes nothing.
 
 If another process is running the plan, it aborts after its current action.

@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
-// NewApprove returns the command muster approve, which is also muster reconcile approve.
+// NewApprove returns the command muster approve.
 func NewApprove(s console.Streams) *cobra.Command {
 	var name string
 	var withdraw bool

@@ -94,7 +94,7 @@ func (r *storedRun) play(event string) error {
 		_, err := lock.Break(r.t.Context(), r.store, runstate.LockKey("atlas.k8s.local"))
 		r.must(err)
 	default:
-		return r.execute("reconcile " + event + " atlas.k8s.local --state " + r.state)
+		return r.execute(event + " atlas.k8s.local --state " + r.state)
 	}
 	return nil
 }

@@ -110,7 +110,7 @@ func TestTheVerdictOfADryRunSuggestsYesOnlyIfTheRunCanStart(t *testing.T) {
 		},
 		"at an approval": {
 			func(d *dryRun) { d.Steps = d.Steps[2:] }, "2 of 3 steps are done",
-			"Nothing was changed. Step 3 waits for approval: muster reconcile approve atlas.k8s.local --state s3://state --step 3", true,
+			"Nothing was changed. Step 3 waits for approval: muster approve atlas.k8s.local --state s3://state --step 3", true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -199,7 +199,7 @@ func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, r open
 		o.printGossipLeftovers(s.Out, left)
 		printRollbackDifferences(s.Out, result, cfg, r.Leftovers())
 
-		if o.short && result.Ended == runstate.EndedRolledBack {
+		if result.Ended == runstate.EndedRolledBack {
 			o.printRollbackResult(ctx, s, cfg, r.history.Status.Reached)
 		} else {
 			o.remindOfSpecChanges(s.Out, result, cfg, r.history.Status.Reached)

@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/show/status"
 )
 
-// NewStatus returns the command muster status, which is also muster reconcile status.
+// NewStatus returns the command muster status.
 func NewStatus(s console.Streams) *cobra.Command {
 	var f runFlags
 	var output string

@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/runner"
 )
 
-// NewRollback returns the command muster rollback, which is also muster reconcile rollback.
+// NewRollback returns the command muster rollback.
 func NewRollback(s console.Streams) *cobra.Command {
 	o := reconcileOptions{downloads: new(kopsDownloads)}
 	var to string
@@ -28,8 +28,8 @@ replaces the nodes that the run has migrated. To resume a rollback that has stop
 run the same command again.
 
 In a terminal, muster rollback shows the rollback and asks before it starts. Without a
-terminal, with redirected output, with -o json, or as muster reconcile rollback, it does
-not ask: it is a dry run unless you pass --yes.
+terminal, with redirected output, or with -o json, it does not ask: it is a dry run
+unless you pass --yes.
 
 It keeps a node whose pods cannot run elsewhere, and asks, or exits with 1.
 
@@ -51,7 +51,7 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 			}
 
 			flagsDecide := o.yes || o.dryRun || o.output == "json"
-			o.asks = o.short && !flagsDecide && question.CanAsk(s)
+			o.asks = !flagsDecide && question.CanAsk(s)
 
 			if !cmd.Flags().Changed("to") {
 				at, err := o.readRunState(cmd.Context(), s)

@@ -97,7 +97,7 @@ func checkTerraformPlanAgainstStep(ctx context.Context, s console.Streams, in st
 
 	if in.run != nil && !hasBegun(*in.run, in.step.ID) {
 		result.Problems = slices.Insert(result.Problems, 0, terraform.Problem{Code: terraform.NotYet,
-			Message: fmt.Sprintf("the run has not begun step %s, so its checks and approvals have not passed; see muster reconcile status", in.step.ID)})
+			Message: fmt.Sprintf("the run has not begun step %s, so its checks and approvals have not passed; see muster status", in.step.ID)})
 	}
 
 	return result, nil

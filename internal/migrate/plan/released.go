@@ -66,7 +66,7 @@ func (f File) Resumable(ctx context.Context, where string, t shell.Target, done 
 		return nil
 	}
 	if refused, ok := errors.AsType[*FileError](refusal); ok {
-		refused.Next = fmt.Sprintf("roll the run back (%s) or abort it, then make a new plan with muster plan", t.Muster("reconcile rollback"))
+		refused.Next = fmt.Sprintf("roll the run back (%s) or abort it, then make a new plan with muster plan", t.Muster("rollback"))
 	}
 	return refusal
 }

@@ -53,7 +53,7 @@ func (r *Runner) checkHosts(ctx context.Context, s plan.Planned) (journal.Verdic
 	unprotected, unknown := problem.CheckHosts(r.config.Plan.Problem, seen.Spec, seen.Nodes)
 	switch {
 	case len(unprotected) > 0:
-		leave := r.config.Shell.Muster("reconcile rollback")
+		leave := r.config.Shell.Muster("rollback")
 		if s.Number == 1 {
 			leave = r.config.Shell.Muster("reconcile abort")
 		}

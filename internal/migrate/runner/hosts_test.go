@@ -82,7 +82,7 @@ func TestARunStopsWhereANodeShowsThatThePlanLacksTheBoothook(t *testing.T) {
 		wantText string
 	}{
 		{rewrites, first, journal.Fail, "muster reconcile abort a.k8s.local"},
-		{rewrites, roll, journal.Fail, "muster reconcile rollback a.k8s.local"},
+		{rewrites, roll, journal.Fail, "muster rollback a.k8s.local"},
 		{"Managing localhost in /etc/hosts", roll, journal.Pass, "keeps its /etc/hosts"},
 		{"", first, journal.Pass, "assumed, as the plan states, for nodes"},
 	} {

@@ -81,7 +81,7 @@ func (d *driver) checkDirection(to journal.Direction) error {
 	case over == runstate.EndedRolledBack:
 		return &RefusedError{Why: "the run was rolled back", Next: again}
 	case pass.Direction == journal.Back && !d.pos.IsPassDone():
-		return &RefusedError{Why: "a rollback to " + DescribeTarget(pass.After) + " is unfinished", Next: "resume it with: " + d.Shell.Muster("reconcile rollback").Add("--to %s --yes", pass.After).String()}
+		return &RefusedError{Why: "a rollback to " + DescribeTarget(pass.After) + " is unfinished", Next: "resume it with: " + d.Shell.Muster("rollback").Add("--to %s --yes", pass.After).String()}
 	case pass.Direction == journal.Abort:
 		return &RefusedError{Why: "an abort is unfinished", Next: "resume it with: " + d.Shell.Muster("reconcile abort").Add("--yes").String()}
 	}
@@ -97,7 +97,7 @@ func (d *driver) checkNoOtherPlan(ctx context.Context) error {
 	}
 
 	if err == nil && !other.IsOver() {
-		next := "finish, roll back or abort that run first; see: " + d.Shell.Muster("reconcile status").String()
+		next := "finish, roll back or abort that run first; see: " + d.Shell.Muster("status").String()
 		if foreign := other.Plan.Usable("run " + other.ID); foreign != nil {
 			next = foreign.Error()
 		}
@@ -150,7 +150,7 @@ func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, err
 		return nil, &RefusedError{Why: err.Error()}
 	}
 	if err != nil {
-		return nil, &RefusedError{Why: err.Error(), Next: "see whether and how the run can be rolled back: " + d.Shell.Muster("reconcile status").String()}
+		return nil, &RefusedError{Why: err.Error(), Next: "see whether and how the run can be rolled back: " + d.Shell.Muster("status").String()}
 	}
 
 	control, err := runstate.ReadControl(ctx, d.Store, d.cluster, d.id)
@@ -191,7 +191,7 @@ func (d *driver) abortSteps() ([]plan.Planned, error) {
 			if n.Met != cloud.Yes {
 				return nil, &RefusedError{
 					Why:  fmt.Sprintf("the temporary change of step %d (%s) cannot be removed yet: precondition %q %s", b.Number, b.ID, n.Description, unmet[n.Met]),
-					Next: "resume the migration, or roll it back: " + d.Shell.Muster("reconcile rollback").String(),
+					Next: "resume the migration, or roll it back: " + d.Shell.Muster("rollback").String(),
 				}
 			}
 		}

@@ -58,9 +58,9 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 			"  Rollback     A rollback now takes about 27 min and replaces 4 workers, without API downtime. After this step, it also replaces 3 control-plane nodes.",
 			"  Meanwhile    Do not run kops update or your pipelines until the run has ended.",
 			"",
-			"  approve      muster reconcile approve atlas --step 12",
+			"  approve      muster approve atlas --step 12",
 			"  then resume  RESUME",
-			"  roll back    dry run: muster reconcile rollback atlas",
+			"  roll back    dry run: muster rollback atlas",
 		}, "\n")
 		if diff := cmp.Diff(want, r.Prompt.Lines(runstate.Commands{Name: "atlas"}, shell.Command("RESUME")).String()); diff != "" {
 			t.Errorf("prompt (-want +got):\n%s", diff)

@@ -204,7 +204,7 @@ func TestAbortRemovesTemporaryResources(t *testing.T) {
 			if after == 6 { // the role has lost its permissions, and old workers need the temporary policy
 				_, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: journal.Abort, Executor: s.executor(f, nil)})
 				var refused *reconcile.RefusedError
-				if !errors.As(err, &refused) || !strings.Contains(refused.Next, "muster reconcile rollback") {
+				if !errors.As(err, &refused) || !strings.Contains(refused.Next, "muster rollback") {
 					t.Errorf("after step %d: %v", after, err)
 				}
 				return

@@ -110,9 +110,9 @@ func TestARunStopsWhenDNSControllerIsNoLongerKept(t *testing.T) {
 		lose   func(*setup) error
 	}{
 		"labelled again before the update": {plan.StepSetNone, "kubectl -n kube-system label deployment/dns-controller", relabel},
-		"deleted before the update":        {plan.StepSetNone, "muster reconcile rollback", remove},
-		"deleted before the canary":        {plan.StepUpdateWorkers, "muster reconcile rollback", remove},
-		"deleted between two workers":      {plan.StepCanary, "muster reconcile rollback", remove},
+		"deleted before the update":        {plan.StepSetNone, "muster rollback", remove},
+		"deleted before the canary":        {plan.StepUpdateWorkers, "muster rollback", remove},
+		"deleted between two workers":      {plan.StepCanary, "muster rollback", remove},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -54,7 +54,7 @@ func TestPlainLinesWhereNothingCanBeRedrawn(t *testing.T) {
 		tell(v, "draining i-2")
 		time.Sleep(plainInterval)
 		v.Measured([]probe.Availability{{Path: probe.LoadBalancer, Sent: 900, Failed: 3, Longest: 41}})
-		v.Waiting("step 2 waits for approval", "  Next     step 2\n\n  approve  muster reconcile approve atlas.k8s.local")
+		v.Waiting("step 2 waits for approval", "  Next     step 2\n\n  approve  muster approve atlas.k8s.local")
 		v.Outcome(reconcile.Action{What: "replace i-2"}, "drain: refused")
 		want := `atlas.k8s.local   gossip -> None   2 steps, 0 done
 step  1/2  replace the workers
@@ -68,7 +68,7 @@ step  1/2  replace the workers
 step 2 waits for approval
   Next     step 2
 
-  approve  muster reconcile approve atlas.k8s.local
+  approve  muster approve atlas.k8s.local
             not done: replace i-2: drain: refused
 `
 		if diff := cmp.Diff(want, out.String()); diff != "" {

@@ -86,7 +86,7 @@ func (m Migration) renderRollbacks(p *page.Page) {
 		p.Put("<p>Until then, the run had these rollbacks, which the planner verified:</p>\n")
 	default:
 		p.Put("<p><code>%s</code> previews a rollback, and <code>--yes</code> runs it. With <code>--to N</code> it keeps steps 1 to N. The planner verified these complete rollbacks:</p>\n",
-			m.shell().Muster("reconcile rollback").String())
+			m.shell().Muster("rollback").String())
 	}
 
 	var rows [][]any

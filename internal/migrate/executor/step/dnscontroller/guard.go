@@ -115,7 +115,7 @@ func (k Keeper) describeUnavailable() string {
 
 // unprotectedError explains that dns-controller is no longer protected from pruning, and how to fix that.
 func (k Keeper) unprotectedError(status Status) error {
-	next := "to make kOps deploy it again, roll back: " + k.env.Shell.Muster("reconcile rollback").String()
+	next := "to make kOps deploy it again, roll back: " + k.env.Shell.Muster("rollback").String()
 	if len(status.Missing) == 0 {
 		next = "before you resume, run: " + KeepCommands(k.env.Shell).String()
 	}
