@@ -69,6 +69,9 @@ func TestTerraformCheckInAPipeline(t *testing.T) {
 		t.Fatal(err)
 	}
 	muster(0, "", "terraform check gossip.k8s.local saved.json"+step)
+	if _, said := muster(cli.ExitUsage, "PK\x03\x04\x14\x00", "terraform check -"+step); !strings.Contains(said, "binary plan file") {
+		t.Errorf("a saved plan is refused with: %s", said)
+	}
 
 	const policy = "aws_iam_role_policy.nodes-gossip-k8s-local"
 	out, _ := muster(cli.ExitRefused, savedPlan(targets, policy), "terraform check - -o json"+step)

@@ -56,6 +56,9 @@ func describeYAML(err error, data []byte) (line int, msg string) {
 	if line == 0 || isParserError(msg) {
 		line++
 	}
+	if msg == "did not find expected <document start>" {
+		return line, "a second document begins here; put --- on a line of its own between documents, or JSON objects into one array"
+	}
 	return line, humanize.Short(msg) + "; check the indentation and quotes near this line"
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/disk/plaintext"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 )
@@ -142,7 +141,7 @@ func (r *reader) parse() *Cluster {
 // decodeAll reads the documents of all sources.
 func (r *reader) decodeAll() (roots []*yaml.Node) {
 	for _, p := range r.sources {
-		dec := yaml.NewDecoder(bytes.NewReader(plaintext.AsYAML(p.Data)))
+		dec := yaml.NewDecoder(bytes.NewReader(p.Data))
 		for {
 			node, err := decode(dec)
 			if errors.Is(err, io.EOF) {

@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"fmt"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/disk/plaintext"
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/shell"
@@ -32,24 +33,36 @@ func (w waveFile) command(verb string) shell.Line {
 	return shell.Command("muster fleet %s --plan %s", verb, w.path)
 }
 
-// read reads and parses the wave file of --plan, which may be gzipped, as it is for a Kubernetes Job.
+// read reads and parses the wave file of --plan. It is gzipped if its name ends in .gz, as that of a Kubernetes Job does.
 func (w waveFile) read(ctx context.Context, s console.Streams) (wave.File, error) {
 	if w.path == "" {
 		return wave.File{}, console.Usagef("--plan FILE is required; write a wave file with: muster fleet plan -o FILE")
 	}
-	data, err := s.ReadFile(ctx, w.path)
+
+	data, err := w.readText(ctx, s)
 	if err != nil {
 		return wave.File{}, console.Usagef("--plan: %w", err)
 	}
-	if unpacked, notPacked := gzip.NewReader(bytes.NewReader(data)); notPacked == nil {
-		data, err = console.Streams{In: unpacked}.ReadText(ctx, console.Stdin)
-	} else {
-		data, err = plaintext.Decode(data)
-	}
-	if err != nil {
-		return wave.File{}, console.Usagef("--plan %s: %w", w.path, err)
-	}
+
 	return wave.Read(ctx, console.InputName(w.path), data)
+}
+
+func (w waveFile) readText(ctx context.Context, s console.Streams) ([]byte, error) {
+	if filepath.Ext(w.path) != ".gz" {
+		return s.ReadText(ctx, w.path)
+	}
+
+	data, err := s.ReadFile(ctx, w.path)
+	if err != nil {
+		return nil, err
+	}
+
+	s.In, err = gzip.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w; if the file is not compressed, remove .gz from its name", w.path, err)
+	}
+
+	return s.ReadText(ctx, console.Stdin)
 }
 
 // open reads the file and opens its state stores. named are clusters that have to be in it.

@@ -27,7 +27,7 @@ func TestAnEquivalentManifestMatchesThePlan(t *testing.T) {
 		same  bool
 	}{
 		{group + "---\n" + head, true},
-		{"\ufeff---\r\n# ours\r\n\r\n" + whole + "---\n", true},
+		{"---\r\n# ours\r\n\r\n" + whole + "---\n", true},
 		{whole + "---\nkind: SSHCredential\n", true},
 		{`[{"spec": {"minSize": 1}, "kind": "InstanceGroup"}, {"kind": "Cluster", "spec": {"a": [1, 2]}}]`, true},
 		{head, false},

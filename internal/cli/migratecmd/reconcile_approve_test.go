@@ -101,7 +101,8 @@ func (r *storedRun) play(event string) error {
 
 func (r *storedRun) execute(args string) error {
 	cmd := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
-	cmd.AddCommand(NewReconcile(console.Streams{Out: &r.out, Err: io.Discard}))
+	s := console.Streams{Out: &r.out, Err: io.Discard}
+	cmd.AddCommand(NewReconcile(s), NewApprove(s), NewPause(s), NewStatus(s))
 	cmd.SetArgs(strings.Fields(args))
 	return cmd.ExecuteContext(r.t.Context())
 }
@@ -126,8 +127,7 @@ func TestOnlyTheIntendedStepIsApproved(t *testing.T) {
 		{"a named step, typed late", atStep4 + "approve --step 2", "2 narrow", false},
 		{"a named step, ahead of time", "start,approve --step scrub,approve --step 5", "5 scrub", false},
 		{"an ID that two steps share", "start,approve --step narrow", "", true},
-		{"release where the run waits", atStep4 + "release,start,finish,release", "2 narrow,4 narrow,5 scrub", false},
-		{"release ahead of time", "start,release", "", true},
+		{"approve each step where the run waits", atStep4 + "approve,start,finish,approve", "2 narrow,4 narrow,5 scrub", false},
 		{"approve again after the step", atStep2 + "approve,start,finish,start,approve", "2 narrow", false},
 		{"approve again before the irreversible step", atStep4 + "approve,start,approve", "2 narrow,4 narrow", false},
 		{"approve after a failure", "start,stopped,approve", "", true},

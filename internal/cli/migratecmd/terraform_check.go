@@ -81,8 +81,9 @@ func checkTerraformPlanAgainstStep(ctx context.Context, s console.Streams, in st
 		return result, console.UsageError{Err: err}
 	}
 
-	if text, err := plaintext.Decode(data); err == nil { // otherwise ReadSavedPlan says what it is
-		data = text
+	data, err = plaintext.Decode(data)
+	if err != nil {
+		return result, console.Usagef("%s is not text in UTF-8, and may be a binary plan file; want the output of terraform show -json SAVED-PLAN", console.InputName(file))
 	}
 
 	saved, err := terraform.ReadSavedPlan(bytes.NewReader(data))

@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/muster-dev/muster/internal/disk/plaintext"
 )
 
 // Document is one of the YAML documents of a file, byte for byte.
@@ -62,7 +60,7 @@ func hasOnlyCommentsAndBlanks(data []byte) bool {
 // and what is written as JSON as YAML. A document that is YAML already stays as it is, byte for byte.
 func Objects(data []byte) ([]Document, error) {
 	var all []Document
-	for _, d := range Documents(plaintext.AsYAML(data)) {
+	for _, d := range Documents(data) {
 		var doc, second yaml.Node
 		dec := yaml.NewDecoder(bytes.NewReader(d.Data))
 		if err := catchPanic(func() error { return dec.Decode(&doc) }); err != nil || len(doc.Content) != 1 {
@@ -70,7 +68,7 @@ func Objects(data []byte) ([]Document, error) {
 			continue
 		}
 		if err := catchPanic(func() error { return dec.Decode(&second) }); !errors.Is(err, io.EOF) {
-			return nil, &Error{Line: d.Line, Msg: "unexpected content after the document that begins here; put --- on a line of its own between documents"}
+			return nil, &Error{Line: d.Line, Msg: "unexpected content after the document that begins here; put --- on a line of its own between documents, or JSON objects into one array"}
 		}
 		root := doc.Content[0]
 		items := itemsOf(root)

@@ -1,6 +1,9 @@
 // Package strictyaml reads hand-written YAML files. An unknown field and a second document are errors, since ignoring
 // them would hide a mistake. Each error names its line and field, and no Go type.
 //
+// The library's KnownFields finds the mistakes. The walk over the types only words them, because the library's own errors
+// would be worse for an operator: they name Go types, and neither the path of a field nor the fields that are allowed.
+//
 // It is not for other tools' documents, such as kOps manifests, which have fields that Muster need not know.
 package strictyaml
 

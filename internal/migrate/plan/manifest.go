@@ -9,10 +9,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
-	"github.com/muster-dev/muster/internal/disk/plaintext"
 )
 
-// ManifestFacts returns a plan's facts: the manifest's digest, ignoring formatting and encoding, and the kOps version.
+// ManifestFacts returns a plan's facts: the digest of the manifest's text, ignoring formatting, and the kOps version.
 func ManifestFacts(name string, manifest []byte, kopsVersion string) []Fact {
 	return SpecFacts(name, normalizeManifest(manifest), kopsVersion)
 }
@@ -53,9 +52,8 @@ func (f File) SameOptions(now File) bool {
 // normalizeManifest returns a manifest's cluster and groups as sorted JSON, or the manifest itself if it cannot be
 // converted.
 func normalizeManifest(manifest []byte) []byte {
-	text, errText := plaintext.Decode(manifest)
-	docs, err := spec.Objects(text)
-	if errText != nil || err != nil {
+	docs, err := spec.Objects(manifest)
+	if err != nil {
 		return manifest
 	}
 	var objects [][]byte

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/muster-dev/muster/internal/disk/plaintext"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
@@ -79,6 +80,9 @@ func (e *Executor) readFacts(v view) ([]plan.Fact, error) {
 		return nil, nil
 	}
 	manifest, err := os.ReadFile(v.Manifest)
+	if err == nil {
+		manifest, err = plaintext.Decode(manifest)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read the lab's manifest: %w", err)
 	}

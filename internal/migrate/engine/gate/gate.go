@@ -5,20 +5,17 @@
 package gate
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
+	"syscall"
 	"time"
 	"unicode"
-	"unicode/utf8"
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
@@ -79,7 +76,7 @@ type Command struct {
 	dir  string
 }
 
-// ParseCommand parses a command as [Exec] does, and fails if its program cannot be started.
+// ParseCommand parses a command as [Exec] does, and fails if its program is missing.
 func ParseCommand(text, dir string) (Command, error) {
 	argv, err := splitWords(text)
 	if err != nil {
@@ -93,36 +90,14 @@ func ParseCommand(text, dir string) (Command, error) {
 		argv[0] = filepath.Join(dir, program)
 	}
 
-	return Command{argv, dir}, checkProgram(argv[0])
+	_, err = exec.LookPath(argv[0])
+	return Command{argv, dir}, err
 }
 
 // Send runs the command with some text as its standard input. It fails unless the command exits with 0 in time.
 func (c Command) Send(ctx context.Context, timeout time.Duration, input io.Reader) error {
 	if verdict, reason := c.run(ctx, timeout, nil, input); verdict != journal.Pass {
 		return errors.New(reason)
-	}
-	return nil
-}
-
-// checkProgram refuses a program that is missing, or a script that an editor has saved in a form that the kernel cannot start.
-func checkProgram(name string) error {
-	path, err := exec.LookPath(name)
-	if err != nil || runtime.GOOS == "windows" {
-		return err
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil // a program can be executable without being readable
-	}
-	defer file.Close()
-	first, _ := bufio.NewReader(io.LimitReader(file, 256)).ReadString('\n') // the kernel reads no more
-	switch {
-	case strings.HasPrefix(first, "\xef\xbb\xbf"), strings.HasPrefix(first, "\xff\xfe"), strings.HasPrefix(first, "\xfe\xff"):
-		return fmt.Errorf("%s begins with a byte order mark; save it as UTF-8 without one", path)
-	case strings.HasPrefix(first, "#!") && strings.Contains(first, "\r"):
-		return fmt.Errorf("%s has Windows line ends (CRLF); save it with Unix line ends (LF)", path)
-	case !strings.HasPrefix(first, "#!") && !strings.ContainsRune(first, 0) && utf8.ValidString(first) && !strings.HasPrefix(first, "MZ"):
-		return fmt.Errorf("%s does not name its interpreter; begin it with a line such as #!/bin/sh", path)
 	}
 	return nil
 }
@@ -146,6 +121,8 @@ func (c Command) run(ctx context.Context, timeout time.Duration, variables []str
 		return journal.Pass, appendRedactedOutput("exit code 0", out.last)
 	case errors.As(err, &exit) && exit.ExitCode() == 1:
 		return journal.Fail, appendRedactedOutput("exit code 1", out.last)
+	case errors.Is(err, syscall.ENOEXEC), errors.Is(err, syscall.ENOENT): // the second is about a script's interpreter too
+		return journal.Unknown, err.Error() + "; begin a script with a line such as #!/bin/sh, and save it without a byte-order mark or Windows line ends (CRLF)"
 	default:
 		return journal.Unknown, appendRedactedOutput(err.Error(), out.last)
 	}

@@ -7,12 +7,12 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/aymanbagabas/go-udiff"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
-	"github.com/muster-dev/muster/internal/disk/plaintext"
 )
 
 // File is a file of manifests, byte for byte.
@@ -53,8 +53,8 @@ func diffLabel(prefix, path string) string {
 
 // applyToFile returns the edited file, and the Group of each change whose spec is in it.
 func (c Changes) applyToFile(data []byte) (edited []byte, found []string, err error) {
-	if plaintext.IsUTF16(data) {
-		return nil, nil, errors.New("is in UTF-16, which neither git apply nor patch can change; save it as UTF-8")
+	if !utf8.Valid(data) {
+		return nil, nil, errors.New("is not in UTF-8, so git apply and patch may fail to change it; save it as UTF-8")
 	}
 	objects, err := splitObjects(data)
 	if err != nil {

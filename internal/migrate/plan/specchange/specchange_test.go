@@ -182,7 +182,7 @@ func TestANewLoadBalancerHasTheTypeThatTheOperatorChose(t *testing.T) {
 func TestNoDiffIsMadeThatWouldBeIncomplete(t *testing.T) {
 	changes := must(specchange.Of(fromClassic(), current(classic, manifest)))
 	for text, want := range map[string]string{
-		"\xff\xfek\x00:\x00\r\x00\n\x00": "c.yaml: is in UTF-16",
+		"\xff\xfek\x00:\x00\r\x00\n\x00": "c.yaml: is not in UTF-8",
 		clusterSpec:                      "no file has instance group control-plane of atlas.k8s.local",
 		strings.Replace(manifest, "name: atlas", "name: other", 1):                                             "no file has cluster atlas.k8s.local",
 		strings.Replace(manifest, "  name: nodes\n", "  name: nodes\n  labels: {kops.k8s.io/cluster: b}\n", 1): "no file has instance group nodes",

@@ -181,7 +181,6 @@ func TestVerify(t *testing.T) {
 func TestWhatIsNoSavedPlanIsNamed(t *testing.T) {
 	for input, want := range map[string]string{
 		"":                                     "empty",
-		"PK\x03\x04":                           "a binary plan file",
 		"Terraform will perform":               "not a Terraform plan in JSON",
 		`{"format_version":"1.0","values":{}}`: "a Terraform state",
 		`{"format_version":"2.0"}`:             `format_version "2.0" is unknown`,

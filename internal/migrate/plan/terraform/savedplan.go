@@ -103,8 +103,6 @@ func ReadSavedPlan(r io.Reader) (*SavedPlan, error) {
 		return nil, fmt.Errorf("more than %d MiB; %s", maxSavedPlan>>20, want)
 	case len(bytes.TrimSpace(data)) == 0:
 		return nil, errors.New("empty; " + want)
-	case bytes.HasPrefix(data, []byte("PK")):
-		return nil, errors.New("this is a binary plan file; " + want)
 	}
 	var p SavedPlan
 	if json.Unmarshal(data, &p) != nil || p.FormatVersion == "" { // the decoder's error might quote a secret

@@ -2,6 +2,7 @@ package sshsig
 
 import (
 	"bytes"
+	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -25,10 +26,27 @@ func ReadKey(data []byte) (ssh.Signer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: not a private key; want Ed25519, ECDSA or RSA, in OpenSSH or PEM format", ErrUnreadable)
 	}
-	if _, err := algorithmFor(signer.PublicKey()); err != nil {
+	if err := checkStrength(signer.PublicKey()); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
 	return signer, nil
+}
+
+// minRSA is the length of the shortest RSA key, in bits.
+const minRSA = 2048
+
+func checkStrength(key ssh.PublicKey) error {
+	switch t := key.Type(); t {
+	case ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521, ssh.KeyAlgoSKED25519, ssh.KeyAlgoSKECDSA256:
+		return nil
+	case ssh.KeyAlgoRSA:
+		if public, ok := key.(ssh.CryptoPublicKey).CryptoPublicKey().(*rsa.PublicKey); ok && public.N.BitLen() >= minRSA {
+			return nil
+		}
+		return fmt.Errorf("an RSA key of fewer than %d bits is too weak; use Ed25519, ECDSA or a longer RSA key", minRSA)
+	default:
+		return fmt.Errorf("keys of type %s are not supported; want Ed25519, ECDSA or RSA", t)
+	}
 }
 
 // ReadPublicKey reads a public key: a line in ssh-keygen's format, or PEM.

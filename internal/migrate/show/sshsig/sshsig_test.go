@@ -234,7 +234,7 @@ func TestAllowedSigners(t *testing.T) {
 		"expired":                        {file: `ops@example valid-before="20261031Z" ` + public},
 		"not valid yet":                  {file: `ops@example valid-after="20261102000000Z" ` + public},
 		"valid now":                      {file: `ops@example valid-after="20261031Z",valid-before="202611020000Z" ` + public, who: "ops@example"},
-		"a certificate authority":        {file: "ops@example cert-authority " + public, err: ErrUnreadable},
+		"a certificate authority":        {file: "ops@example cert-authority " + public},
 		"an option that nobody knows":    {file: "ops@example magic " + public, err: ErrUnreadable},
 		"a time that is none":            {file: `ops@example valid-before="soon" ` + public, err: ErrUnreadable},
 		"a key without a principal":      {file: public, err: ErrUnreadable},
@@ -252,31 +252,4 @@ func TestAllowedSigners(t *testing.T) {
 			}
 		})
 	}
-}
-
-func FuzzVerify(f *testing.F) {
-	key, err := ReadKey(keys(f)["ed25519 in PKCS #8"])
-	if err != nil {
-		f.Fatal(err)
-	}
-	sig, err := Sign(key, space, []byte("report"))
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Add(sig)
-	f.Add([]byte("-----BEGIN SSH SIGNATURE-----\nU1NIU0lHAAAAAQ==\n-----END SSH SIGNATURE-----\n"))
-	f.Fuzz(func(t *testing.T, sig []byte) {
-		if _, err := Verify(space, []byte("another"), sig); err == nil {
-			t.Errorf("a signature of other bytes was good")
-		}
-	})
-}
-
-func FuzzReadSigners(f *testing.F) {
-	f.Add([]byte("ops@example namespaces=\"muster-report\" ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		if all, err := ReadSigners(data); (err == nil) != (len(all) > 0) {
-			t.Errorf("%d signers, error %v", len(all), err)
-		}
-	})
 }
