@@ -1,5 +1,5 @@
 // Command muster is the operator's CLI: it inspects clusters, and plans, rehearses and carries out their migration off
-// gossip. ARCHITECTURE.md follows a command from here to its first call of a cloud.
+// gossip. ARCHITECTURE.md follows a migration from here through the code.
 package main
 
 import (

@@ -8,6 +8,19 @@
 //
 // Everything that is learned goes into one view ([discovery.View]), and
 // everything that acts reads from it. The view never gives up its last address.
+//
+//	control-plane node                                     worker node
+//	own API server --/readyz--> publisher                  boot configuration: addresses, CA pin, one-time token
+//	       |                        |                               |
+//	       v                        v                               v
+//	view <--- records <--- gossip mesh (signed, encrypted)  enroll over TLS, server name checked -> certificate
+//	  |  \--- EndpointSlice                                         |
+//	  |                                                             v
+//	  +--> hosts block                                      view <--- endpoint stream, disk, boot list, health checks
+//	  +--> endpoint stream, enrollment (port 7947) -----------^   |
+//	                                                              +--> hosts block
+//	                                                              +--> local balancer on loopback
+//	                                                              +--> resets of connections to dead servers
 package node
 
 import (

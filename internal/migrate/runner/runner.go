@@ -3,6 +3,7 @@
 //
 // It asks nothing and prints nothing. A [Request] goes in and is not changed; a [Preview] or a run comes out. Once a run has the lock,
 // the runner compares it with the operator's [Consent]. After the last refusal, it stores the [Agreement] and makes the chosen edits.
+// Until then, those are in a draft of the state store, through which the cluster is checked and planned.
 package runner
 
 import (

@@ -2,7 +2,7 @@
 // and the cluster's API.
 //
 // It has the steps that edit the spec and run kops update cluster, with the flags that the plan shows. All others come from the packages
-// beside it; steps.go puts them together. The plan decides the order of steps, and package reconcile follows it.
+// below step, with checks from those below check; steps.go puts them together. The plan decides the order of steps, and package reconcile follows it.
 package kopsexec
 
 import (
