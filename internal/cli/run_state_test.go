@@ -61,14 +61,14 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 			s.start(onward, nothing)
 			s.await("the process waits", func() bool { return strings.Contains(s.muster("journal"), "waits for approval") })
 		}},
-		{"exited to wait for approval", journal.StateAwaitingApproval, "reconcile cluster", func(s *runSetup) { s.past(forward, approval, false); s.run(onward, nothing) }},
-		{"exited, and approved since", journal.StateNotRunning, "reconcile cluster", func(s *runSetup) {
+		{"exited to wait for approval", journal.StateAwaitingApproval, "migrate", func(s *runSetup) { s.past(forward, approval, false); s.run(onward, nothing) }},
+		{"exited, and approved since", journal.StateNotRunning, "migrate", func(s *runSetup) {
 			s.past(forward, approval, false)
 			s.run(onward, nothing)
 			s.muster("approve")
 		}},
 		{"a process waits for a manual step", journal.StateAwaitingManual, "", func(s *runSetup) { inStep3(s); s.start(onward, manual) }},
-		{"exited for a manual step", journal.StateAwaitingManual, "reconcile cluster", func(s *runSetup) { inStep3(s); s.run(onward, manual) }},
+		{"exited for a manual step", journal.StateAwaitingManual, "migrate", func(s *runSetup) { inStep3(s); s.run(onward, manual) }},
 		{"paused during an action", journal.StatePausing, "reconcile resume", func(s *runSetup) { inStep3(s); s.startBusy(onward); s.muster("reconcile pause") }},
 		{"a process is paused", journal.StatePaused, "reconcile resume", func(s *runSetup) {
 			inStep3(s)
@@ -77,9 +77,9 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 			s.await("the process is paused", func() bool { return strings.Contains(s.muster("journal"), "paused") })
 		}},
 		{"exited at a pause", journal.StatePaused, "reconcile resume", func(s *runSetup) { inStep3(s); s.muster("reconcile pause"); s.run(onward, nothing) }},
-		{"an action failed", journal.StateStopped, "reconcile cluster", func(s *runSetup) { inStep3(s); s.run(onward, failing) }},
-		{"interrupted", journal.StateInterrupted, "reconcile cluster", func(s *runSetup) { inStep3(s); s.startBusy(onward)() }},
-		{"killed", journal.StateNotRunning, "reconcile cluster", inStep3},
+		{"an action failed", journal.StateStopped, "migrate", func(s *runSetup) { inStep3(s); s.run(onward, failing) }},
+		{"interrupted", journal.StateInterrupted, "migrate", func(s *runSetup) { inStep3(s); s.startBusy(onward)() }},
+		{"killed", journal.StateNotRunning, "migrate", inStep3},
 		{"killed, and still locked", journal.StateNotRunning, "reconcile unlock", func(s *runSetup) {
 			inStep3(s)
 			dead := regexp.MustCompile(`\d+$`).ReplaceAllString(lock.Self(), "99999999")
@@ -102,12 +102,12 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 			s.past(partly, 0, true)
 			s.run(reconcile.Config{Direction: journal.Back, To: 1}, nothing)
 		}},
-		{"rolled back", journal.StateRolledBack, "plan", func(s *runSetup) {
+		{"rolled back", journal.StateRolledBack, "migrate", func(s *runSetup) {
 			inStep3(s)
 			s.past(back, 0, true)
 			s.run(reconcile.Config{Direction: journal.Back}, nothing)
 		}},
-		{"aborted", journal.StateAborted, "plan", func(s *runSetup) {
+		{"aborted", journal.StateAborted, "migrate", func(s *runSetup) {
 			inStep3(s)
 			s.past(abort, 0, true)
 			s.run(reconcile.Config{Direction: journal.Abort}, nothing)

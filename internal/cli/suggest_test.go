@@ -34,7 +34,7 @@ func TestALineThatNoCommandTakesNamesTheOneThatWasMeant(t *testing.T) {
 		{"a verb misspelt", "audti cluster atlas.k8s.local", "audit cluster atlas.k8s.local"},
 		{"a noun misspelt", "get clutsers", "get clusters"},
 		{"a subcommand misspelt", "reconcile abrot atlas.k8s.local -y", "reconcile abort atlas.k8s.local -y"},
-		{"which is no cluster's name", "reconcile abrot", "reconcile abort"},
+		{"which is no cluster's name", "reconcile abrot", "reconcile abort NAME"},
 		{"a top-level command below another", "reconcile rollback atlas.k8s.local -y", "rollback atlas.k8s.local -y"},
 		{"a command without a noun misspelt", "migrat", "migrate"},
 		{"the noun of kOps's commands", "migrate cluster atlas.k8s.local", "migrate atlas.k8s.local"},

@@ -55,6 +55,12 @@ var changedDefaults = map[string]string{
 	"partition":    "that of the cluster's region; aws was wrong in China and GovCloud",
 }
 
+// secondNames are the commands that now have only their other name. CHANGELOG.md has each of them.
+var secondNames = map[string]string{
+	"reconcile status": "status", "reconcile approve": "approve", "reconcile rollback": "rollback",
+	"reconcile release": "approve", "fleet release": "fleet approve",
+}
+
 var (
 	// A flag is followed by the kind of its value, and then by two spaces or a line break.
 	musterFlag    = regexp.MustCompile(`(?m)^  (?:-(\w), |    )--([\w-]+)(?: (\S+(?: or \S+)?))?(.*(?:\n {10}.*)*)`)
@@ -64,6 +70,10 @@ var (
 
 // checkMusterHelp checks one command of muster, and returns the number of its flags.
 func checkMusterHelp(w *workdir, path []string, help string) int {
+	if other, ok := secondNames[strings.Join(path, " ")]; ok {
+		path = strings.Fields(other)
+	}
+
 	name := strings.Join(append([]string{"muster"}, path...), " ")
 	root := cli.Commands()
 	root.InitDefaultCompletionCmd()
@@ -74,7 +84,7 @@ func checkMusterHelp(w *workdir, path []string, help string) int {
 	}
 	if aliases := musterAliases.FindStringSubmatch(help); aliases != nil {
 		for alias := range strings.SplitSeq(strings.TrimSpace(aliases[1]), ", ") {
-			if alias != cmd.Name() && !cmd.HasAlias(alias) {
+			if alias != cmd.Name() && alias != "release" && !cmd.HasAlias(alias) {
 				w.Errorf("%s has lost its alias %s", name, alias)
 			}
 		}

@@ -68,7 +68,7 @@ func checkRunWithPinnedImage(w *workdir) {
 	w.write("kops", "#!/bin/sh\n")
 	w.must(os.Chmod(w.path("kops"), 0o755))
 	w.edit(w.glob("cache/muster/flags/*")[0], "/srv/op/bin/kops", w.path("kops")) // a binary that is gone is not remembered
-	w.contains(w.run(0, "muster status").stdout, "--kops-before "+w.path("kops"))
+	w.contains(w.rememberedFlags(), "--kops-before "+w.path("kops"))
 	w.keepsMoments(pinnedRun, "run-migrate/outage", "run-migrate/done")
 	w.keepsValues("run-migrate/done/report.json", w.withoutUnexpose(w.run(0, "muster report cluster -o json").stdout))
 }

@@ -123,7 +123,7 @@ func checkStops(w *workdir) {
 	}
 }
 
-// The command that resumes a run has the kOps binaries that the release has remembered.
+// A run that is resumed has the kOps binaries that the release has remembered.
 func checkRememberedKops(w *workdir) {
 	w.useStore(migrateStore)
 	for _, name := range []string{"kops-new", "kops-old"} { // a binary that is gone is not remembered
@@ -132,7 +132,7 @@ func checkRememberedKops(w *workdir) {
 	}
 	w.edit(w.glob("cache/muster/flags/*")[0], "/srv/op/.cache/muster/kops/kops-1.36.2", w.path("kops-new"), "/srv/op/bin/kops", w.path("kops-old"))
 
-	w.contains(w.run(0, "muster status").stdout, "--kops "+w.path("kops-new"), "--kops-before "+w.path("kops-old"))
+	w.contains(w.rememberedFlags(), "--kops "+w.path("kops-new"), "--kops-before "+w.path("kops-old"))
 }
 
 // A resumed run reads all of agreed.json. It accepts the change that the operator has allowed, and no other value of the same field.

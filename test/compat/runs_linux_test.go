@@ -73,19 +73,25 @@ func (w *workdir) keepsJournal(run string) string {
 	return journal
 }
 
-// keepsRun checks the run in a folder with a state store and its status. The command that resumes it must have the flags.
+// keepsRun checks the run in a folder with a state store and its status. The run must remember the flags.
 func (w *workdir) keepsRun(dir string, flags ...string) {
 	w.Helper()
 	w.useStore(dir + "/store")
 	run := w.glob(dir + "/store/atlas.k8s.local/backups/muster/runs/*")[0]
 	w.contains(w.read(dir+"/status.txt"), flags...)
-	w.contains(w.keepsProgress(dir+"/status.txt", path.Base(run)), flags...)
+	w.keepsProgress(dir+"/status.txt", path.Base(run))
+	w.contains(w.rememberedFlags(), flags...)
 	w.keepsValues(dir+"/status.json", w.run(0, "muster status -o json").stdout)
 	w.keepsJournal(run)
 
 	f, err := plan.Read(w.Context(), "plan.json", []byte(w.read(run+"/plan.json")), "atlas.k8s.local")
 	w.must(err)
 	w.must(f.Resumable(w.Context(), "plan.json", shell.Target{Name: f.Problem.Cluster}, decode[struct{ Done int }](w, w.read(dir+"/status.json")).Done))
+}
+
+// rememberedFlags returns what a dry run says before it fails, because the cluster is gone.
+func (w *workdir) rememberedFlags() string {
+	return strings.Join(strings.Fields(w.try("muster reconcile cluster").stderr), " ")
 }
 
 func checkRunViaKops(w *workdir) {

@@ -16,8 +16,8 @@ func TestOnlyAnAnswerInATerminalLetsTheRunDoWithoutABackup(t *testing.T) {
 	r := newStoredRun(t, plan.Planned{ID: plan.StepRollControlPlane, NeedsApproval: true})
 
 	approve := func(s console.Streams, flags ...string) error {
-		cmd := NewReconcile(s)
-		cmd.SetArgs(append([]string{"approve", "atlas.k8s.local", "--state", r.state, "--step", "1"}, flags...))
+		cmd := NewApprove(s)
+		cmd.SetArgs(append([]string{"atlas.k8s.local", "--state", r.state, "--step", "1"}, flags...))
 		return cmd.ExecuteContext(t.Context())
 	}
 	wantAllowed := func(when string, want bool) {

@@ -34,9 +34,9 @@ func TestApproveAsksAboutAMissingBackupAlsoIfItsOutputIsRedirected(t *testing.T)
 		if redirected {
 			s.Out = io.Discard
 		}
-		cmd := NewReconcile(s)
+		cmd := NewApprove(s)
 		cmd.SilenceErrors, cmd.SilenceUsage = true, true
-		cmd.SetArgs([]string{"approve", "atlas.k8s.local", "--state", r.state, "--step", "1"})
+		cmd.SetArgs([]string{"atlas.k8s.local", "--state", r.state, "--step", "1"})
 		ended := make(chan error, 1)
 		go func() { ended <- cmd.ExecuteContext(t.Context()) }()
 		term.Answer(`^Replace the control plane without a backup`, "no")
