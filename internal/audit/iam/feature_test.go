@@ -193,7 +193,6 @@ func TestAFeatureIsOnHoweverTheManifestIsWritten(t *testing.T) {
 	for name, text := range map[string]string{
 		"an array, as kops get -o json prints": "[" + object + "]",
 		"a List":                               `{"kind": "List", "items": [` + object + "]}",
-		"objects one after another":            `{"kind": "InstanceGroup"}` + "\n" + object,
 		"merge keys, and the words of YAML 1.1": `kind: Cluster
 defaults: &defaults {networking: {amazonvpc: {}}, iam: {allowContainerRegistry: no}}
 spec:

@@ -102,7 +102,7 @@ func (r *storedRun) play(event string) error {
 func (r *storedRun) execute(args string) error {
 	cmd := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
 	s := console.Streams{Out: &r.out, Err: io.Discard}
-	cmd.AddCommand(NewApprove(s), NewPause(s))
+	cmd.AddCommand(NewReconcile(s), NewApprove(s), NewPause(s), NewStatus(s))
 	cmd.SetArgs(strings.Fields(args))
 	return cmd.ExecuteContext(r.t.Context())
 }
