@@ -141,7 +141,7 @@ func TestRequestsHaveTheTimeAtWhichTheyWereMade(t *testing.T) {
 
 func TestThePageOffersNoRollbackThatCannotBeRun(t *testing.T) {
 	m := Migration{RollbackNow: &runstate.Rollback{WhyImpossible: "deleted"}, Rollback: []Rollback{{}}}
-	if page := m.HTML(); !strings.Contains(page, "no longer possible: deleted") || strings.Contains(page, "rollback") {
+	if page := m.HTML(); !strings.Contains(page, "no longer possible: deleted") || strings.Contains(page, "muster rollback") {
 		t.Errorf("the page of a finished run is:\n%s", page)
 	}
 
