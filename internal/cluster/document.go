@@ -59,7 +59,7 @@ func describeYAML(err error, data []byte) (line int, msg string) {
 	if msg == "did not find expected <document start>" {
 		return line, "a second document begins here; put --- on a line of its own between documents, or JSON objects into one array"
 	}
-	return line, humanize.Short(msg) + "; check the indentation and quotes near this line"
+	return line, humanize.YAMLProblem(humanize.Short(msg)) + "; check the indentation and quotes near this line"
 }
 
 // isParserError tells the library's parser errors from its scanner errors: only the latter count lines from 1.

@@ -104,7 +104,7 @@ func TestFilesThatAreNoManifestAreRefused(t *testing.T) {
 		{name: "a file that is not YAML in its last line", whole: "kind: Cluster\nspec:\n  api: {}\n ports: []\n",
 			want: `atlas.yaml:4: not YAML: did not find expected key; check the indentation and quotes near this line`},
 		{name: "a file that is not YAML inside a value", whole: "kind: Cluster\nspec: a: b\n",
-			want: `atlas.yaml:2: not YAML: mapping values are not allowed in this context; check the indentation and quotes near this line`},
+			want: `atlas.yaml:2: not YAML: a colon is misplaced, or the one before it lacks an ordinary space; check the indentation and quotes near this line`},
 		{name: "a file with control characters", whole: "kind: Cluster\nspec: \x01\n",
 			want: `atlas.yaml:2: not YAML: control characters are not allowed; save the file as UTF-8 text`},
 		{name: "a file in another encoding", whole: "kind: Cluster\nspec: \xe4\n",

@@ -55,7 +55,7 @@ func TestAnErrorNamesItsFile(t *testing.T) {
 		{"in the second file", clusterDoc, docs(controlPlaneDoc, strings.Replace(nodesDoc, "role: Node", "role: Worker", 1)),
 			`ig.yaml:16: instance group "nodes" has role "Worker"; kOps knows ControlPlane (or Master), Node, APIServer, Bastion`},
 		{"not YAML", clusterDoc, "kind: InstanceGroup\nspec: a: b\n",
-			"ig.yaml:2: not YAML: mapping values are not allowed in this context; check the indentation and quotes near this line"},
+			"ig.yaml:2: not YAML: a colon is misplaced, or the one before it lacks an ordinary space; check the indentation and quotes near this line"},
 		{"a group in both", docs(clusterDoc, controlPlaneDoc, nodesDoc), nodesDoc,
 			`ig.yaml:4: instance group "nodes" is defined twice, first at a.yaml:25; rename or remove one`},
 		{"a cluster in both", soundManifest, strings.Replace(clusterDoc, "atlas", "boreas", 1),

@@ -65,7 +65,7 @@ func syntaxError(err error) error {
 	if line, rest, ok := strings.Cut(text, ": "); ok && strings.HasPrefix(line, "line ") {
 		where, text = line+": ", rest
 	}
-	return fmt.Errorf("%snot YAML: %s; check the indentation and quotes", where, text)
+	return fmt.Errorf("%snot YAML: %s; check the indentation and quotes", where, humanize.YAMLProblem(text))
 }
 
 // explainTypeError describes why a document does not decode into t. The decoder's own error has lines but no field

@@ -168,7 +168,7 @@ func TestAMistakeInAWaveFileIsNamedWithItsLine(t *testing.T) {
 		"  clusters: [3]":  "line 4: `clusters: [3]`: want a whole number, without quotes",
 		"\tclusters: 3":    "line 4 is indented with a tab, but YAML allows only spaces",
 		"  clustres: 3":    `line 4: unknown field "clustres"`,
-		"  clusters: 3: 4": "line 4: invalid YAML: mapping values are not allowed in this context",
+		"  clusters: 3: 4": "line 4: invalid YAML: a colon is misplaced, or the one before it lacks an ordinary space",
 	} {
 		_, err := Read(t.Context(), "waves.yaml", []byte(strings.Replace(string(data), "  clusters: 3", line, 1)))
 		if bad := new(plan.FileError); !errors.As(err, &bad) || bad.What != want {

@@ -26,7 +26,7 @@ func describeYAMLError(err error, doc string) string {
 	}
 	at := yamlLine.FindStringSubmatch(err.Error())
 	if at == nil {
-		return "invalid YAML: " + humanize.Line(strings.TrimPrefix(err.Error(), "yaml: "))
+		return "invalid YAML: " + humanize.YAMLProblem(humanize.Line(strings.TrimPrefix(err.Error(), "yaml: ")))
 	}
 	n, _ := strconv.Atoi(at[1]) // 0 if it is too large
 	lines := strings.Split(doc, "\n")
@@ -36,7 +36,7 @@ func describeYAMLError(err error, doc string) string {
 	if m := unknownField.FindStringSubmatch(at[2]); m != nil {
 		return fmt.Sprintf("line %d: unknown field %q", n, humanize.Short(m[1]))
 	}
-	return fmt.Sprintf("line %d: invalid YAML: %s", n, humanize.Line(at[2]))
+	return fmt.Sprintf("line %d: invalid YAML: %s", n, humanize.YAMLProblem(humanize.Line(at[2])))
 }
 
 func describeGoTypeInYAMLTerms(goType string) string {
