@@ -15,7 +15,7 @@ func TestAMigrationByKopsThatIsKilledAnywhereGoesBackToWhereItBegan(t *testing.T
 func TestAHandoverThatIsKilledAnywhereLeavesNoInstanceOver(t *testing.T) { killHandover(t, 17) }
 
 func TestEarlyHandoversThatAreKilledAnywhereLeaveNoInstanceOver(t *testing.T) {
-	killEarlyHandovers(t, 19)
+	killEarlyHandovers(t, 53)
 }
 
 func TestARecoveryThatIsKilledAnywhereIsResumed(t *testing.T) { killRecovery(t, 13) }

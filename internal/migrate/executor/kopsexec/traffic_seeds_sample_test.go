@@ -8,5 +8,5 @@ import "time"
 const (
 	trafficSeeds      = 1
 	trafficWorkers    = 15
-	trafficKillStride = 220 * time.Second
+	trafficKillStride = 280 * time.Second
 )

@@ -179,6 +179,20 @@ var obstacles = []obstacle{
 	{Fault: workloadtest.CrashLater, CrashesSlowly: true, NoProbe: true},
 }
 
+// reasonPattern matches the reason of the stop. If Muster may read enough, it knows of a volume's zone before the scheduler is asked.
+func (o obstacle) reasonPattern(c appCluster) string {
+	const foreseen = "has no other node that can attach the volume"
+
+	switch {
+	case o.VolumeZone == "":
+		return regexp.QuoteMeta(o.reason)
+	case c.hasFullRole():
+		return foreseen
+	default:
+		return foreseen + "|" + regexp.QuoteMeta(o.reason)
+	}
+}
+
 // brokenCluster returns the cluster of a seed, and what keeps its victim from moving. Obstacles and kinds take turns.
 func brokenCluster(seed int) (appCluster, obstacle) {
 	d := newDice(1000 + seed)
@@ -246,7 +260,7 @@ func TestAWorkloadThatCannotStartOnNewNodesStopsTheMigrationWithAllItsPods(t *te
 			return
 		}
 
-		a.checkStoppedFor(regexp.QuoteMeta(o.reason), result, progress)
+		a.checkStoppedFor(o.reasonPattern(c), result, progress)
 		if o.showsInTrial && c.hasFullRole() {
 			a.checkUntouched(victim, progress)
 		}
