@@ -124,7 +124,10 @@ func rewriteAs(c *cobra.Command, line []string) (command string, cost int, ok bo
 		}
 	}
 	operands, more, missing, ok := placeOperands(c, rest, flags)
-	if cost += more; cost > 0 {
+	cost += more
+
+	hasOtherWord := slices.ContainsFunc(words, func(w string) bool { return slices.Contains(c.SuggestFor, w) })
+	if cost > 0 || hasOtherWord {
 		command = shell.Command("%s", slices.Concat([]string{c.Root().Name()}, path, operands)).String()
 	}
 	return command, cost + missing*costMissing, ok
@@ -135,7 +138,7 @@ func rewriteAs(c *cobra.Command, line []string) (command string, cost int, ok bo
 func matchPath(c *cobra.Command, path, words []string) (used []int, cost int, ok bool) {
 	for i, p := range path {
 		named, _, _ := c.Root().Find(path[:i+1]) // c, or a command above it
-		at, far := findNearestWord(p, named.Aliases, words, used)
+		at, far := findNearestWord(p, slices.Concat(named.Aliases, named.SuggestFor), words, used)
 		switch {
 		case at >= 0:
 			used = append(used, at)

@@ -105,6 +105,8 @@ func TestFilesThatAreNoManifestAreRefused(t *testing.T) {
 			want: `atlas.yaml:4: not YAML: did not find expected key; check the indentation and quotes near this line`},
 		{name: "a file that is not YAML inside a value", whole: "kind: Cluster\nspec: a: b\n",
 			want: `atlas.yaml:2: not YAML: a colon is misplaced, or the one before it lacks an ordinary space; check the indentation and quotes near this line`},
+		{name: "a file that is indented with a tab", whole: "kind: Cluster\nspec:\n\ta: b\n",
+			want: `atlas.yaml:3: not YAML: a line or a value begins with a tab, a backtick, @ or %; check the indentation and quotes near this line`},
 		{name: "a file with control characters", whole: "kind: Cluster\nspec: \x01\n",
 			want: `atlas.yaml:2: not YAML: control characters are not allowed; save the file as UTF-8 text`},
 		{name: "a file in another encoding", whole: "kind: Cluster\nspec: \xe4\n",

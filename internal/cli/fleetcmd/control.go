@@ -72,6 +72,7 @@ func newApprove(s console.Streams) *cobra.Command {
 		func(ctx context.Context, f fleet.Fleet, names []string) (string, error) {
 			return o.run(ctx, s, f, names)
 		})
+	cmd.SuggestFor = []string{"release"}
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.Flags().IntSliceVar(&o.waves, "wave", nil, "approve every step of these `waves` ahead of time, including irreversible steps")
 	cmd.Flags().BoolVar(&o.withdraw, "withdraw", false, "withdraw the approvals of steps that have not started")

@@ -44,6 +44,7 @@ func NewApprove(s console.Streams) *cobra.Command {
 			return at.withdraw(ctx, []plan.Planned{step})
 		})
 
+	cmd.SuggestFor = []string{"release"}
 	cmd.Long = `approve approves the step at which a run waits for approval. With --step it
 approves that step and no other, also ahead of time. Use --step in scripts, and
 when several operators watch a run. Approving a step twice changes nothing.
