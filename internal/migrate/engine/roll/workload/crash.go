@@ -16,8 +16,12 @@ func (d *decider) keepsCrashing(p *observedPod, restartsBefore int) bool {
 		return crashes >= 3 && !isRunning
 	}
 
-	hasOutlastedLastRun := isRunning && d.now.Sub(p.runningSince) > p.lastRun+longRun
-	return crashes >= 2 && !hasOutlastedLastRun
+	return crashes >= 2 && !p.hasOutlastedLastRun(d.now)
+}
+
+// hasOutlastedLastRun reports whether a pod has been running for clearly longer than it did before its last crash.
+func (p *observedPod) hasOutlastedLastRun(now time.Time) bool {
+	return !p.runningSince.IsZero() && now.Sub(p.runningSince) > p.lastRun+longRun
 }
 
 // mayReturn reports whether a missing pod's successor is on a new worker, and an old one is left that could take it back. Only a pod that

@@ -30,6 +30,11 @@ func (d *decider) followOldPod(e *entry, m *move) bool {
 		return true // its eviction may still be on its way
 	}
 
+	hasTakenOver := m.Standby && p.ready && !m.State.needsSuccessor()
+	if hasTakenOver {
+		m.Standby = false
+	}
+
 	// A released pod that is lost with its node must not go back. Its ReplicaSet might then delete the successor instead.
 	n, nodeExists := d.seen.nodes[m.Node]
 	switch {

@@ -58,11 +58,13 @@ func planPutBacks(l *ledger, o *observation, stuck map[string]bool, attempts map
 
 			// The old node would ask the registry too.
 			isHopeless := s.trouble.byPull && s.pullsAlways
+			hasRecovered := s.ready && s.hasOutlastedLastRun(o.now)
+
 			next := avoidNewNodes
 			if s.trouble.byPull || o.nodes[s.node].old {
 				next = avoidAllOthers
 			}
-			if isHopeless || next <= before {
+			if isHopeless || hasRecovered || next <= before {
 				continue
 			}
 			attempts[name] = max(attempts[name], next)

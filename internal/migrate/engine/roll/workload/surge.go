@@ -224,7 +224,8 @@ func (d *decider) reclaimUnlessMoving(p *observedPod, m *move) {
 	if m != nil {
 		s := d.seen.inPlace(m.Successor)
 		isFailing := s != nil && !s.up && (s.restarts > 0 || !s.ready && !s.runningSince.IsZero())
-		if isFailing {
+		willFail := s != nil && p.ready && d.seen.nodes[s.node].new && d.entries[p.workload].CrashedAfter > 0
+		if isFailing || willFail {
 			r.successor = s.podID
 		}
 	}
