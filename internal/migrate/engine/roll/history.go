@@ -57,6 +57,8 @@ type instanceHistory struct {
 	running verb
 	// done holds when each kind of action last succeeded.
 	done map[verb]time.Time
+	// drains counts those that have succeeded.
+	drains int
 	// successor is true once the instance has been chosen to take another's place.
 	successor bool
 	// unanswered counts the actions that have failed because a call got no answer.
@@ -250,6 +252,9 @@ func (h *history) endAction(a action, succeeded bool, now time.Time) {
 		r.done[a.verb] = now
 		if a.deregisters {
 			r.done[deregister] = now
+		}
+		if a.verb == drain {
+			r.drains++
 		}
 	}
 

@@ -190,6 +190,9 @@ func (s *groupScheduler) continueReplacement(i *instanceView) (goesAlone bool) {
 	case isDrained && s.all.isKeptForPods(i):
 		// Its pods may have to return to it.
 
+	case s.all.needsSecondDrain(i):
+		return s.scheduleDrain(i)
+
 	case s.all.isHandingOver(i) && s.all.hasStaleSuccessor(i):
 		s.addAction(launchSuccessor, i)
 

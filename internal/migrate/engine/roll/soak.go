@@ -18,6 +18,13 @@ type Soak struct {
 	// Delays has the old nodes with more than half of a workload that soaks. Avoids has those too, and the same of a workload that has yet to
 	// begin. Their drains would have to wait.
 	Delays, Avoids map[string]bool
+	// Refilled has the drained workers with a pod that no move follows. It tolerates the cordon, and has started while the node was kept.
+	Refilled map[string]bool
+}
+
+// needsSecondDrain reports whether a drained worker has pods again. It gets no third drain, since they might keep coming.
+func (v *view) needsSecondDrain(i *instanceView) bool {
+	return i.drains == 1 && i.isHealthy() && v.Soak.Refilled[i.Node.Name] && v.isAfter(i, drain)
 }
 
 // isDelayedBySoak reports whether the drain of an instance would have to wait for a soak that is running.
@@ -28,7 +35,7 @@ func (v *view) isDelayedBySoak(i *instanceView) bool {
 // awaitsSoak reports whether the soak holds up a replacement that has begun, or all that could begin.
 func (v *view) awaitsSoak() bool {
 	isHeld := func(i *instanceView) bool {
-		return v.isDelayedBySoak(i) && (i.status == leaving || !v.history.hasRunningActions()) || i.isHealthy() && v.Soak.Keeps[i.Node.Name]
+		return v.isDelayedBySoak(i) && (i.status == leaving || !v.history.hasRunningActions()) || i.mayRunPods() && v.Soak.Keeps[i.Node.Name]
 	}
 
 	for _, g := range v.groups {

@@ -2,8 +2,11 @@ package kopsexec_test
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
@@ -53,6 +56,29 @@ func TestAPodThatReturnsToItsDrainedNodeIsFollowedPastTheTermination(t *testing.
 		least := a.apps.Record(victim).LeastReady
 		if least != 1 {
 			t.Errorf("%d pods were left, want 1\n%s\n%s", least, a.apps.History(victim), progress)
+		}
+	})
+}
+
+func TestPodsThatStartOnDrainedWorkersDuringTheSoakMoveLikeOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gateway := workloadtest.Workload{Name: "gateway", Replicas: 4, ToleratesAll: true, Startup: 10 * time.Second}
+		a := setupWithApps(t, appCluster{workers: 3, workloads: []workloadtest.Workload{{Name: "cache"}}})
+
+		var late []string
+		progress := a.wantMigrated(a.by(a.duringSoak(2*time.Minute, func() {
+			a.apps.Add(gateway)
+			for _, p := range a.apps.Pods(gateway.Key()) {
+				if slices.Contains(a.oldWorkers, p.Spec.NodeName) {
+					late = append(late, p.Name)
+				}
+			}
+		})))
+
+		history := a.apps.History(gateway.Key())
+		wasLost := func(pod string) bool { return !strings.Contains(history, pod+" is evicted") }
+		if len(late) == 0 || slices.ContainsFunc(late, wasLost) {
+			t.Errorf("want %v to be evicted from the drained workers\n%s\n%s", late, history, progress)
 		}
 	})
 }

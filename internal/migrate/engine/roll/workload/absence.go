@@ -140,7 +140,7 @@ func (d *decider) adviceFor(r judgedWait) string {
 		return fixPull
 	case t.kind == unschedulable:
 		return "Add capacity, or give the instance group the labels or the zone that the pod needs."
-	case t.kind == crashing:
+	case t.kind == crashing, t.kind == hung:
 		return "Find out from the pod's last words, or from its logs, what it lacks on a new node."
 	case t.kind == refused && r.pod == nil:
 		return "Create what is missing, or change the pod or the policy that refuses it."

@@ -131,6 +131,8 @@ func decide(rules Rules, l *ledger, o *observation) decision {
 		d.followSoak(e)
 		d.follow(e)
 		d.noteMembers(e)
+		d.noteUnmovedArrivals(e)
+		d.endSoak(e)
 	}
 
 	if !o.stopping {
@@ -156,6 +158,7 @@ func decide(rules Rules, l *ledger, o *observation) decision {
 
 	d.listAbsences()
 	d.findRestingDrains()
+	d.findRefilledNodes()
 	d.evictPodsWithoutMoves()
 	d.listLeftovers()
 	d.ledger.Entries = slices.DeleteFunc(d.ledger.Entries, func(e *entry) bool { return e.Ready == 0 && len(e.Moves) == 0 })

@@ -127,7 +127,7 @@ func (d *decider) findReturning() {
 	for _, e := range d.ledger.Entries {
 		for _, m := range e.Moves {
 			s := d.seen.pods[m.Successor]
-			isTroubled := m.Troubled || s != nil && (s.trouble.kind != noTrouble || s.crashes > 0)
+			isTroubled := m.Troubled || s != nil && (s.trouble.kind != noTrouble || s.crashes > 0 || d.hasLostReadiness(s))
 
 			switch m.State {
 			case terminating, uncreated, starting, lostWithOldNode:
@@ -247,6 +247,10 @@ func (d *decider) judgeMissing(e *entry, m *move, p progress) {
 			h.trouble.patience = longPatience
 		}
 		if d.mayReturn(m, s) {
+			if h.trouble.kind == noTrouble && d.hangs(e, s) {
+				h.trouble = trouble{kind: hung, text: "has stopped being ready", patience: ordinaryStart}
+				h.reason = "pod " + s.Name + " on node " + s.node + " " + h.trouble.text
+			}
 			h = d.judgeCrashes(e, m, s, h)
 			keeps = append(keeps, d.nodesForReturn(m, s)...)
 		}

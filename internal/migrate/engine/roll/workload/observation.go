@@ -19,8 +19,6 @@ const backOffReset = 10 * time.Minute
 type observation struct {
 	// now is when the pods were listed.
 	now time.Time
-	// before is that time of the previous observation, or now if there was none.
-	before time.Time
 	// isFirst is true for the first observation of a process.
 	isFirst bool
 	nodes   map[string]node
@@ -30,7 +28,7 @@ type observation struct {
 	booting          bool
 	lastBooting      time.Time
 	hasDetachedNodes bool
-	// hasOldWorkers is true while a working old worker is left, cordoned or not.
+	// hasOldWorkers is true while an old worker is left that may take pods back, cordoned or not.
 	hasOldWorkers bool
 	// losses has the workers that end without the roll, by node, and recovering the pools that have yet to replace one.
 	losses     map[string]loss
@@ -77,6 +75,9 @@ type node struct {
 	// old nodes are replaced by this roll, and new ones stay. Some are neither, such as the control plane while workers are replaced.
 	old, new bool
 	healthy  bool
+	// mayTakePodsBack is true for an old node that works. One outside its group only has to run: it may be unready for a moment, and holds
+	// up no replacement.
+	mayTakePodsBack bool
 	// cordoned is true whoever has cordoned it, and draining if the roll has.
 	cordoned, draining bool
 	// tainted is true if the scheduler avoids it, as a node that is to be replaced.
@@ -108,7 +109,7 @@ type observedPod struct {
 // newObservation indexes a snapshot. previous is nil for the first.
 func newObservation(c Rules, s roll.Snapshot, pods []Pod, previous *observation) *observation {
 	o := &observation{
-		now: s.Time, before: s.Time, isFirst: previous == nil, byNamespace: map[string][]*observedPod{},
+		now: s.Time, isFirst: previous == nil, byNamespace: map[string][]*observedPod{},
 		nodes: map[string]node{}, pods: make(map[podID]*observedPod, len(pods)),
 		byWorkload: map[health.Ref][]*observedPod{}, byNode: map[string][]*observedPod{},
 		trials: map[string]*observedPod{}, proven: map[health.Ref]bool{},
@@ -120,7 +121,7 @@ func newObservation(c Rules, s roll.Snapshot, pods []Pod, previous *observation)
 	o.findLosses(c, s, previous)
 
 	if previous != nil {
-		o.before, o.lastBooting = previous.now, previous.lastBooting
+		o.lastBooting = previous.lastBooting
 		if previous.booting {
 			o.lastBooting = previous.now
 		}
@@ -177,7 +178,10 @@ func (o *observation) addNodes(c Rules, g roll.Group) {
 			o.booting = true
 		}
 
-		o.hasOldWorkers = o.hasOldWorkers || i.Outdated && healthy && !g.ControlPlane
+		mayRecover := i.Detached && i.Node != nil && !i.Stopped && !i.Node.Interrupted
+		mayTakePodsBack := i.Outdated && (healthy || mayRecover)
+
+		o.hasOldWorkers = o.hasOldWorkers || mayTakePodsBack && !g.ControlPlane
 		o.hasDetachedNodes = o.hasDetachedNodes || i.Outdated && i.Detached
 		if i.Node != nil && i.Outdated && i.Node.Draining {
 			o.drained = append(o.drained, i.Node.Name)
@@ -185,8 +189,9 @@ func (o *observation) addNodes(c Rules, g roll.Group) {
 		if i.Node != nil {
 			o.nodes[i.Node.Name] = node{
 				pool: pool, old: i.Outdated, new: !i.Outdated && !staysForNow, healthy: healthy, tainted: i.Node.Tainted,
-				leavesWithAll: g.Budget.Together && (g.Room == 0 || g.Room >= g.Desired),
-				cordoned:      i.Node.Cordoned, draining: i.Node.Draining, detached: i.Detached, hasSpare: hasSpare, interrupted: i.Node.Interrupted,
+				mayTakePodsBack: mayTakePodsBack,
+				leavesWithAll:   g.Budget.Together && (g.Room == 0 || g.Room >= g.Desired),
+				cordoned:        i.Node.Cordoned, draining: i.Node.Draining, detached: i.Detached, hasSpare: hasSpare, interrupted: i.Node.Interrupted,
 			}
 		}
 	}

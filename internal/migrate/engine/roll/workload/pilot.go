@@ -73,8 +73,10 @@ func (d *decider) candidatesForPilot(e *entry) (pods []*observedPod) {
 		}
 	}
 
-	// The drain of the node with most of its pods is the likeliest to wait for the soak.
-	slices.SortStableFunc(pods, func(a, b *observedPod) int { return cmp.Compare(onNode[b.node], onNode[a.node]) })
+	// Only a steady pod shows that a new node makes it crash. The drain of the node with most of its pods is the likeliest to wait for the soak.
+	slices.SortStableFunc(pods, func(a, b *observedPod) int {
+		return cmp.Or(lists.TrueFirst(d.isSteady(a), d.isSteady(b)), cmp.Compare(onNode[b.node], onNode[a.node]))
+	})
 
 	return pods
 }

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -15,9 +16,11 @@ type soak struct {
 	// Began is since when its first pod on a new node was ready, and Recovered since when the last that has crashed there is again.
 	Began     time.Time `json:"began,omitzero"`
 	Recovered time.Time `json:"recovered,omitzero"`
+	// IsOver is true once its time has passed, and an observation has then shown its pods at work.
+	IsOver bool `json:"over,omitempty"`
 }
 
-// longestSoak is how many times the soak time a workload may soak in all. The second crash of a pod stops the run before that.
+// longestSoak is how many times the soak time single crashes can make a workload soak.
 const longestSoak = 3
 
 // applyControls adds the operator's settings to an observation. Only workers have a soak, and a rollback never waits for one.
@@ -30,7 +33,7 @@ func (o *observation) applyControls(r Rules, c roll.Controls, s roll.Snapshot) {
 	o.soak, o.mayPilot = c.Soak, c.Soak > 0 && isValid && !c.Pause && !r.Canary
 }
 
-// soakEnds returns when a workload has soaked; zero if it has not begun.
+// soakEnds returns when the time of a workload's soak has passed; zero if it has not begun.
 func (d *decider) soakEnds(e *entry) time.Time {
 	switch latest := e.Soak.Began.Add((longestSoak - 1) * d.seen.soak); {
 	case e.Soak.Began.IsZero():
@@ -44,7 +47,28 @@ func (d *decider) soakEnds(e *entry) time.Time {
 	return e.Soak.Recovered.Add(d.seen.soak)
 }
 
-func (d *decider) isSoaking(e *entry) bool { return d.seen.soak > 0 && d.now.Before(d.soakEnds(e)) }
+func (d *decider) isSoaking(e *entry) bool {
+	return d.seen.soak > 0 && !e.Soak.Began.IsZero() && (!e.Soak.IsOver || d.now.Before(d.soakEnds(e)))
+}
+
+// endSoak ends the soak of a workload. Time alone does not: the run may have been paused, or a pod may just have failed. Such a pod recovers,
+// or its move is opened again, which has a deadline.
+func (d *decider) endSoak(e *entry) {
+	if !d.isSoaking(e) {
+		return
+	}
+	if d.now.Before(d.soakEnds(e)) {
+		e.Soak.IsOver = false // the operator may have made it longer
+		return
+	}
+
+	watched := e.onProbation()
+	isInDoubt := func(p *observedPod) bool {
+		restarts, isWatched := watched[p.UID]
+		return isWatched && (d.isUnreadyOnNewNode(e, p) || d.crashesWithinSoak(p, restarts))
+	}
+	e.Soak.IsOver = !d.seen.hasOldWorkers || !slices.ContainsFunc(d.seen.byWorkload[e.Workload], isInDoubt)
+}
 
 // canSoak reports whether a pod is one that serves, and gets a successor on another node.
 func (d *decider) canSoak(p *observedPod) bool {
@@ -82,13 +106,10 @@ func (d *decider) followSoak(e *entry) {
 		}
 	case hasOldPod && !hasNewPod: // its pods were put back, or the nodes that were new are now replaced themselves
 		e.Soak, e.NoPilot = soak{}, false
-	case d.wasSoaking(e) && !e.IsUnsteady:
+	case !e.Soak.IsOver && !e.IsUnsteady:
 		e.Soak.Recovered = later(e.Soak.Recovered, recovered)
 	}
 }
-
-// wasSoaking reports whether a workload was soaking at the previous observation. A crash since then still belongs to its soak.
-func (d *decider) wasSoaking(e *entry) bool { return d.seen.before.Before(d.soakEnds(e)) }
 
 func (d *decider) readySinceOrNow(p *observedPod) time.Time {
 	if p.ready {
@@ -192,7 +213,7 @@ func (d *decider) surveySoaks() {
 		if isSoaking {
 			s.Workloads++
 		}
-		if ends := d.soakEnds(e); isSoaking && ends.After(s.Until) {
+		if ends := later(d.soakEnds(e), d.now); isSoaking && ends.After(s.Until) {
 			s.Last, s.Until = e.Workload.String(), ends
 		}
 		if !isSoaking && !e.Soak.Began.IsZero() {
@@ -228,12 +249,29 @@ func (d *decider) lastOldWorkers() (names []string) {
 	}
 
 	for _, name := range d.seen.drained {
-		if n := d.seen.nodes[name]; n.healthy && !hasOther[n.pool] {
+		if n := d.seen.nodes[name]; n.mayTakePodsBack && !hasOther[n.pool] {
 			names = append(names, name)
 		}
 	}
 
 	return names
+}
+
+// findRefilledNodes finds the drained workers on which pods have started since. The scheduler even prefers them, for being empty.
+func (d *decider) findRefilledNodes() {
+	if d.rules.ControlPlane {
+		return
+	}
+
+	hasNoMove := func(p *observedPod) bool {
+		e := cmp.Or(d.entries[p.workload], &entry{})
+		return p.toleratesCordon && !d.kindServesNodes(p) && d.needsMove(p) && !e.isBackOnOldNode(p) && !d.rules.Ignores(p.workload, p.Name)
+	}
+
+	d.out.soak.Refilled = map[string]bool{}
+	for _, name := range d.seen.drained {
+		d.out.soak.Refilled[name] = !d.draining[name] && slices.ContainsFunc(d.seen.byNode[name], hasNoMove)
+	}
 }
 
 // findRestingDrains finds the drains that wait only for the soak. The roll reports that wait, once for all.

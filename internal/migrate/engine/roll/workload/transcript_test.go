@@ -76,6 +76,7 @@ func TestTranscripts(t *testing.T) {
 			"together": silent(func([]string) { p.together = true }),
 			"soak":     silent(func(words []string) { p.controls.Soak, _ = time.ParseDuration(words[0]) }),
 			"fits":     silent(func(words []string) { p.podsPerNode, _ = strconv.ParseInt(words[0], 10, 64) }),
+			"wait":     silent(func(words []string) { p.wait(words[0]) }),
 			"holdups":  silent(func([]string) { p.showsHoldUps = true }),
 			"stored":   func(args string) (string, error) { p.stored = []byte(args); return "", nil },
 			"look":     p.look,
@@ -106,6 +107,12 @@ func (p *player) stop() {
 	for _, i := range p.instances {
 		p.setNode(i.ID, "open")
 	}
+}
+
+// wait lets some time pass without an observation.
+func (p *player) wait(duration string) {
+	d, _ := time.ParseDuration(duration)
+	p.now = p.now.Add(d)
 }
 
 // kill leaves only the stored ledger.

@@ -41,6 +41,8 @@ const (
 	unschedulable
 	// crashing: a container has ended several times.
 	crashing
+	// hung: it was ready on a new node, and has stopped being so without a crash.
+	hung
 	// refused: the API server, the kubelet, the container runtime or a registry has returned an error.
 	refused
 )
