@@ -2,7 +2,7 @@ package kopsexec_test
 
 import (
 	"fmt"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -65,20 +65,14 @@ func TestPodsThatStartOnDrainedWorkersDuringTheSoakMoveLikeOthers(t *testing.T) 
 		gateway := workloadtest.Workload{Name: "gateway", Replicas: 4, ToleratesAll: true, Startup: 10 * time.Second}
 		a := setupWithApps(t, appCluster{workers: 3, workloads: []workloadtest.Workload{{Name: "cache"}}})
 
-		var late []string
-		progress := a.wantMigrated(a.by(a.duringSoak(2*time.Minute, func() {
-			a.apps.Add(gateway)
-			for _, p := range a.apps.Pods(gateway.Key()) {
-				if slices.Contains(a.oldWorkers, p.Spec.NodeName) {
-					late = append(late, p.Name)
-				}
-			}
-		})))
+		progress := a.wantMigrated(a.by(a.duringSoak(2*time.Minute, func() { a.apps.Add(gateway) })))
 
 		history := a.apps.History(gateway.Key())
-		wasLost := func(pod string) bool { return !strings.Contains(history, pod+" is evicted") }
-		if len(late) == 0 || slices.ContainsFunc(late, wasLost) {
-			t.Errorf("want %v to be evicted from the drained workers\n%s\n%s", late, history, progress)
+		for _, node := range a.oldWorkers[:2] {
+			late := regexp.MustCompile(`(\S+) is bound to ` + node).FindStringSubmatch(history)
+			if late == nil || !strings.Contains(history, late[1]+" is evicted") {
+				t.Errorf("want a pod to start on %s, and to be evicted\n%s\n%s", node, history, progress)
+			}
 		}
 	})
 }
