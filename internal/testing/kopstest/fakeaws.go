@@ -290,7 +290,7 @@ func (p FakeAWS) Observe(ctx context.Context) (*cloud.Observation, error) {
 
 func (s *FakeState) observe(g FakeGroup) (cloud.Group, error) {
 	now := g.Versions[len(g.Versions)-1]
-	boot, err := bootconfig.Parse([]byte(now))
+	boot, err := parseUserData(now)
 	if err != nil {
 		return cloud.Group{}, err
 	}
@@ -324,7 +324,7 @@ func (s *FakeState) observe(g FakeGroup) (cloud.Group, error) {
 			have.Generation, have.Version = cloud.GenerationUnknown, ""
 		} else if i.UserData != now {
 			have.Generation = cloud.GenerationOld
-			if have.Boot, err = bootconfig.Parse([]byte(i.UserData)); err != nil {
+			if have.Boot, err = parseUserData(i.UserData); err != nil {
 				return seen, err
 			}
 		}
@@ -343,7 +343,7 @@ func roleOf(g FakeGroup, name string) string {
 // servesHealth reports whether an instance's kops-controller serves /healthz, which it
 // does from 1.36 on.
 func (i FakeInstance) servesHealth() bool {
-	boot, err := bootconfig.Parse([]byte(i.UserData))
+	boot, err := parseUserData(i.UserData)
 	if err != nil {
 		return false
 	}
