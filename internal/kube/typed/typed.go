@@ -18,6 +18,7 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/gentype"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/flowcontrol"
 )
 
 // Client has the API groups of one cluster.
@@ -27,15 +28,15 @@ type Client interface {
 	PolicyV1() Policy
 }
 
-// qps is the default rate of requests. At client-go's 5 a second, a few parallel drains would delay everything else.
-const qps = 100
+// qps is the default rate of requests, of all API groups together. With a burst and with the probes, a run stays below 50 a second.
+const qps = 35
 
 // New returns clients that share their connections. It makes no request.
 func New(config *rest.Config) (Client, error) {
 	config = rest.CopyConfig(config)
 	config.UserAgent = rest.DefaultKubernetesUserAgent() // by which the API server names who changed a field
 	if config.QPS == 0 {
-		config.QPS, config.Burst = qps, 2*qps
+		config.RateLimiter = flowcontrol.NewTokenBucketRateLimiter(qps, 2*qps)
 	}
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return failureBound{next} })
 

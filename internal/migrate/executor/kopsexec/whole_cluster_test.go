@@ -1,6 +1,7 @@
 package kopsexec_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -11,10 +12,12 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -42,6 +45,8 @@ type wholeVariant struct {
 	balancers   bool // an ingress controller is behind a Service's load balancer, with externalTrafficPolicy: Local
 	toKops      kops.Release
 	maxAway     int
+	// podsPerWorker is how many pods of Deployments each worker has. Half as many again would fit. Default 8.
+	podsPerWorker int
 }
 
 // wholeCluster is a cluster with three control-plane nodes, an NLB and workloads, on an AWS that takes its time.
@@ -52,14 +57,11 @@ type wholeCluster struct {
 	api http.RoundTripper
 }
 
-// wholePodsPerWorker is how many pods of Deployments each worker has. Half as many again would fit.
-const wholePodsPerWorker = 8
-
 // wholeWorkloads returns Deployments of various sizes, and a database with three replicas for every six workers. They are in 12
 // namespaces, and have no budgets.
-func wholeWorkloads(workers int) (all []workloadtest.Workload) {
+func wholeWorkloads(workers, podsPerWorker int) (all []workloadtest.Workload) {
 	sizes := []int{2, 3, 4, 1, 10, 2, 3, 15}
-	for n, left := 0, workers*wholePodsPerWorker; left > 0; n++ {
+	for n, left := 0, workers*podsPerWorker; left > 0; n++ {
 		replicas := min(sizes[n%len(sizes)], left)
 		left -= replicas
 		all = append(all, workloadtest.Workload{
@@ -81,7 +83,8 @@ func wholeWorkloads(workers int) (all []workloadtest.Workload) {
 // newWholeCluster returns a running cluster. Its kubelets work whenever a machine boots or ends, and after each pause. Call it in a synctest
 // bubble.
 func newWholeCluster(t *testing.T, workers int, v wholeVariant, pause time.Duration) *wholeCluster {
-	c := appCluster{seed: 1, workers: workers, zones: 1, sameZone: true, podsPerNode: wholePodsPerWorker * 3 / 2, workloads: wholeWorkloads(workers)}
+	pods := cmp.Or(v.podsPerWorker, 8)
+	c := appCluster{seed: 1, workers: workers, zones: 1, sameZone: true, podsPerNode: pods * 3 / 2, workloads: wholeWorkloads(workers, pods)}
 	if v.threeGroups {
 		c.zones = 3
 	}
@@ -115,11 +118,16 @@ func newWholeCluster(t *testing.T, workers int, v wholeVariant, pause time.Durat
 	return w
 }
 
-// config is that of a process with the command's defaults.
+// config is that of a process with the command's defaults, which include the client's rate of requests.
 func (w *wholeCluster) config(f plan.File, progress reconcile.Progress) reconcile.Config {
+	client, err := typed.New(&rest.Config{Host: "http://api.example.net", Transport: w.api, ContentConfig: workloadtest.Content})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+
 	executor := w.executor(f, func(c *kopsexec.Config) {
 		useDefaults(c)
-		w.by(w.api)(c)
+		c.Kube = client
 		waitForAddons(c.Kops)
 		waitForAddons(c.OldKops)
 	})

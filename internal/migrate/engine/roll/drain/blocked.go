@@ -70,8 +70,8 @@ func (b *BlockedError) Advice() string {
 func (b *BlockedError) Unwrap() error { return b.Err }
 
 // listRemainingPods lists the evictable pods still on the node, those blocked by a budget
-// first.
-func (d *drainer) listRemainingPods(ctx context.Context) ([]BlockedPod, error) {
+// first. readsBudgets selects the namespaces that are worth a request.
+func (d *drainer) listRemainingPods(ctx context.Context, readsBudgets func(namespace string) bool) ([]BlockedPod, error) {
 	pods, err := d.listEvictablePods(ctx)
 	if err != nil {
 		return nil, err
@@ -85,7 +85,7 @@ func (d *drainer) listRemainingPods(ctx context.Context) ([]BlockedPod, error) {
 			all = append(all, h)
 			continue
 		}
-		if _, known := budgets[p.Namespace]; !known {
+		if _, known := budgets[p.Namespace]; !known && readsBudgets(p.Namespace) {
 			found, err := d.Client.PolicyV1().PodDisruptionBudgets(p.Namespace).List(ctx, metav1.ListOptions{})
 			if err != nil {
 				return nil, fmt.Errorf("list PodDisruptionBudgets of %s: %w", p.Namespace, err)
@@ -103,6 +103,11 @@ func (d *drainer) listRemainingPods(ctx context.Context) ([]BlockedPod, error) {
 		return cmp.Or(strings.Compare(b.Budget, a.Budget), strings.Compare(a.Pod, b.Pod))
 	})
 	return all, nil
+}
+
+func (d *drainer) wasRefusedIn(namespace string) bool {
+	_, wasRefused := d.refusedIn.Load(namespace)
+	return wasRefused
 }
 
 func budgetSelectsPod(b policyv1.PodDisruptionBudget, p corev1.Pod) bool {

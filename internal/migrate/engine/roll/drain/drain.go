@@ -61,6 +61,8 @@ type Config struct {
 	Leaves func(*corev1.Pod) bool
 	// Traffic lets load balancers delay the drain. Default: they do not.
 	Traffic Traffic
+	// Throttle spreads the requests of many drains over time. Default: none waits.
+	Throttle Throttle
 }
 
 // Traffic is what a drain does for the load balancers that still need its node.
@@ -132,7 +134,7 @@ func Node(ctx context.Context, c Config, name string, log func(line string)) err
 	// ctx may be over; what blocked is worth listing all the same.
 	diagnosis, stop := context.WithTimeout(context.WithoutCancel(ctx), diagnosisTimeout)
 	defer stop()
-	remaining, listErr := d.listRemainingPods(diagnosis)
+	remaining, listErr := d.listRemainingPods(diagnosis, func(string) bool { return true })
 	if listErr != nil {
 		err = fmt.Errorf("%w (the remaining pods are unknown: %w)", err, listErr)
 	}
@@ -145,6 +147,8 @@ type drainer struct {
 	node string
 	// unreachable is true while the node's kubelet does not report.
 	unreachable atomic.Bool
+	// refusedIn has the namespaces in which an eviction was refused.
+	refusedIn sync.Map
 
 	mu  sync.Mutex // serializes calls of log from the pods' goroutines
 	log func(string)
@@ -193,20 +197,34 @@ func (d *drainer) awaitTurn(ctx context.Context, p *corev1.Pod) error {
 	return d.Pacer.AwaitTurn(ctx, p)
 }
 
+// awaitAttempt returns when a pod's eviction may be sent.
+func (d *drainer) awaitAttempt(ctx context.Context, p *corev1.Pod, isFirst bool) error {
+	if err := d.awaitTurn(ctx, p); err != nil {
+		return err
+	}
+	if isFirst && d.Traffic.AwaitEviction != nil {
+		if err := d.Traffic.AwaitEviction(ctx, p); err != nil {
+			return err
+		}
+	}
+
+	limiter := d.Throttle.polls // a budget may refuse it for long
+	if isFirst {
+		limiter = d.Throttle.evictions
+	}
+	if err := await(ctx, limiter); err != nil {
+		return err
+	}
+
+	return d.awaitTurn(ctx, p) // its successor may have failed meanwhile
+}
+
 // evictPod retries until the eviction is accepted or the pod is gone. Calls that the API server does not answer are retried.
 // Canceling waits ends only the time between two calls.
 func (d *drainer) evictPod(ctx, waits context.Context, p corev1.Pod) error {
 	for isFirst := true; ; isFirst = false {
-		if err := d.awaitTurn(waits, &p); err != nil {
+		if err := d.awaitAttempt(waits, &p, isFirst); err != nil {
 			return err
-		}
-		if isFirst && d.Traffic.AwaitEviction != nil {
-			if err := d.Traffic.AwaitEviction(waits, &p); err != nil {
-				return err
-			}
-			if err := d.awaitTurn(waits, &p); err != nil { // its successor may have failed meanwhile
-				return err
-			}
 		}
 		if owner, _ := health.OwnersOf(&p); isFirst && owner.Name == "" && !health.IsMusters(&p) {
 			d.logf("pod %s/%s has no controller, so it will not be recreated after its eviction", p.Namespace, p.Name)
@@ -222,6 +240,8 @@ func (d *drainer) evictPod(ctx, waits context.Context, p corev1.Pod) error {
 		case !isRetryable(err):
 			return fmt.Errorf("evict %s/%s: %w", p.Namespace, p.Name, err)
 		}
+
+		d.refusedIn.Store(p.Namespace, true)
 		now, err := d.Client.CoreV1().Pods(p.Namespace).Get(ctx, p.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) || err == nil && now.UID != p.UID {
 			return nil
@@ -255,7 +275,7 @@ func (d *drainer) awaitDeletion(ctx context.Context, evicted []corev1.Pod) error
 		if len(evicted) == 0 {
 			return nil
 		}
-		if timing.Sleep(ctx, pause) != nil {
+		if timing.Sleep(ctx, pause) != nil || await(ctx, d.Throttle.polls) != nil {
 			return errors.Join(ctx.Err(), lastErr)
 		}
 	}
@@ -291,6 +311,10 @@ func (d *drainer) watchNode(ctx context.Context, cancel context.CancelCauseFunc)
 			continue
 		}
 
+		if await(ctx, d.Throttle.polls) != nil {
+			return
+		}
+
 		node, err := d.Client.CoreV1().Nodes().Get(ctx, d.node, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			cancel(errNodeGone)
@@ -299,11 +323,11 @@ func (d *drainer) watchNode(ctx context.Context, cancel context.CancelCauseFunc)
 		d.unreachable.Store(err == nil && slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
 			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionUnknown
 		}))
-		if time.Since(reported) < progressInterval {
+		if time.Since(reported) < progressInterval || await(ctx, d.Throttle.polls) != nil {
 			continue
 		}
 		reported, isReported = time.Now(), true
-		if remaining, err := d.listRemainingPods(ctx); err == nil && len(remaining) > 0 {
+		if remaining, err := d.listRemainingPods(ctx, d.wasRefusedIn); err == nil && len(remaining) > 0 {
 			line := fmt.Sprintf("node %s still has %s to evict, such as %s", d.node, humanize.Count(len(remaining), "pod"), remaining[0])
 			if d.OnWait != nil {
 				d.OnWait(line, remaining[0])

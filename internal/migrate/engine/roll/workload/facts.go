@@ -59,6 +59,8 @@ const (
 	current = 0
 	recent  = 10 * time.Second
 	settled = 30 * time.Second
+	// resting is for a pod that is unlikely to move now. The decision to release or to evict it reads its owners again.
+	resting = 4 * time.Minute
 	// forgotten is when the watch drops it.
 	forgotten = 5 * time.Minute
 )

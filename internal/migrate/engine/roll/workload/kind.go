@@ -2,6 +2,7 @@ package workload
 
 import (
 	"slices"
+	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/observe/health"
 	"github.com/muster-dev/muster/internal/migrate/observe/nextpod"
@@ -20,9 +21,14 @@ type judgement struct {
 }
 
 // judgePod says how a pod moves, when some other pods of its workload are evicted already.
-func (d *decider) judgePod(p *observedPod, evicted int) (j judgement) {
+func (d *decider) judgePod(p *observedPod, evicted int) judgement {
+	return d.judgePodBy(settled, p, evicted)
+}
+
+// judgePodBy is [decider.judgePod] with owners that may have been read some time ago.
+func (d *decider) judgePodBy(oldest time.Duration, p *observedPod, evicted int) (j judgement) {
 	owner := func(ref health.Ref) nextpod.Owner {
-		maxAge := settled
+		maxAge := oldest
 		if ref.Is("Job") { // whose retries each eviction uses up
 			maxAge = recent
 		}

@@ -19,6 +19,9 @@ func (d *decider) noteCannotSurge(permission string) {
 	d.note("Muster evicts the pods of Deployments before their successors start, because the kubeconfig's user may not " + permission)
 }
 
+// mostReleases bounds the requests of one decision, since the next observation waits for them.
+const mostReleases = 300
+
 // surge releases a pod if its Deployment's surge has room for one more.
 func (d *decider) surge(t *turn, m *move, p *observedPod, deployment nextpod.Owner) {
 	// A critical pod that is pending fails the validation, for which the drain waits.
@@ -26,7 +29,7 @@ func (d *decider) surge(t *turn, m *move, p *observedPod, deployment nextpod.Own
 		d.pause(t.entry, m, "its node has yet to be cordoned")
 		return
 	}
-	if t.surging >= deployment.Strategy.MaxSurge || t.isTroubled {
+	if t.surging >= deployment.Strategy.MaxSurge || t.isTroubled || len(d.out.releases) >= mostReleases {
 		d.pause(t.entry, m, "pod "+p.Name+" waits for its turn")
 		return
 	}

@@ -99,7 +99,12 @@ func (d *decider) pause(e *entry, m *move, reason string) {
 
 // prepare finds out how a pod can move, and moves it if its turn has come.
 func (d *decider) prepare(t *turn, m *move, p *observedPod) {
-	j := d.judgePod(p, len(t.away))
+	oldest := settled
+	if d.isSoaking(t.entry) {
+		oldest = resting
+	}
+
+	j := d.judgePodBy(oldest, p, len(t.away))
 	switch {
 	case j.unknown != nil:
 		d.hold(t.entry, m, unanswered(*j.unknown))

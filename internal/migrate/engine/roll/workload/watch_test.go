@@ -342,7 +342,9 @@ func TestADecisionCostsWhatItsPodsDo(t *testing.T) {
 			p.setNode(fmt.Sprint("old-", n), "detached")
 			p.drain(fmt.Sprint("old-", n))
 		}
-		p.look("")
+		for range nodes/mostReleases + 1 {
+			p.look("")
+		}
 		for n := range nodes / 10 * 10 {
 			add(fmt.Sprint("web-next-", n), fmt.Sprint("new-", n/10), "unready")
 		}

@@ -44,6 +44,8 @@ type rollCluster struct {
 	outages *workload.Meter
 	// workers keeps workers in the load balancers that need them. It is nil unless the step replaces workers.
 	workers *guardedWorkers
+	// throttle is shared by the step's drains.
+	throttle drain.Throttle
 	// causes has the cluster's reasons for failures that last.
 	causes causeCache
 	// rollouts follows the critical DaemonSets, and rollingIn has the namespaces in which one was advancing at the last observation.
@@ -160,7 +162,7 @@ func (c *rollCluster) drainNode(ctx context.Context, node string, paced *workloa
 		return since.Add(c.DrainWithin)
 	}
 	config.Client, config.RetryInterval, config.Pacer = c.env.Kube, min(c.env.Poll, drain.DefaultRetryInterval), paced
-	config.Began = began
+	config.Began, config.Throttle = began, c.throttle
 	config.OnWait = func(line string, first drain.BlockedPod) {
 		c.sup.Awaiting(roll.Wait{Subject: subject, What: line, Budget: first.Budget, Since: began, Until: deadline()})
 	}

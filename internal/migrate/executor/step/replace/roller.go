@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/engine/roll"
+	"github.com/muster-dev/muster/internal/migrate/engine/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/executor/check/bootprobe"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/executor/step/keptedits"
@@ -34,7 +35,7 @@ type roller struct {
 
 // newRoller sets up a step's rolling replacement of nodes, by Auto Scaling and Karpenter or by kops delete instance.
 func (r *Replacer) newRoller(s plan.Planned, sup reconcile.Supervisor, j roll.Journal) *roller {
-	observer := &rollCluster{Replacer: r, step: s, sup: sup, journal: j}
+	observer := &rollCluster{Replacer: r, step: s, sup: sup, journal: j, throttle: drain.NewThrottle()}
 	c := roll.Config{
 		Options: roll.Options{
 			ControlPlane: s.ID.Replaces() == cluster.RoleControlPlane, Canary: s.ID.IsCanary(), Rollback: s.Reverts,
