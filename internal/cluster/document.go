@@ -56,9 +56,16 @@ func describeYAML(err error, data []byte) (line int, msg string) {
 	if line == 0 || isParserError(msg) {
 		line++
 	}
-	if msg == "did not find expected <document start>" {
+
+	switch msg {
+	case "did not find expected <document start>":
 		return line, "a second document begins here; put --- on a line of its own between documents, or JSON objects into one array"
+	case "found unknown escape character":
+		return line, `a backslash in double quotes begins an unknown escape; write / in place of \/, and \\ for a backslash itself`
+	case "found invalid Unicode character escape code":
+		return line, `an escape such as \ud83d is no whole character; write the character itself in place of its escapes`
 	}
+
 	return line, humanize.YAMLProblem(humanize.Short(msg)) + "; check the indentation and quotes near this line"
 }
 
