@@ -23,7 +23,8 @@ var (
 	awsCLI  = bin("e2e", "_clients", "bin", "aws")
 )
 
-const commandTimeout = time.Hour
+// commandTimeout allows for a whole migration in a cluster [withAllDelays].
+const commandTimeout = 2 * time.Hour
 
 // command returns a command that the operator types.
 func (c *cluster) command(binary string, args ...string) *exec.Cmd {

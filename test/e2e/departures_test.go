@@ -86,12 +86,24 @@ func favorMeasuredRequests(ctx context.Context) error {
 	return sandbox.Favor(ctx, "node-probe", "kube-apiserver", "etcd")
 }
 
-// slowDownCloud gives AWS its delays once a cluster with one control-plane node is up. With three, the others serve meanwhile, and the
-// delays would only add minutes to each replacement.
+// slowDownCloud gives AWS its delays once the cluster is up. By default, instances boot and volumes attach without a delay, and only a
+// cluster with one control-plane node waits for targets to register and for volumes to be released. With three, the others serve
+// meanwhile, and the delays would only add minutes to each replacement.
 func (c *cluster) slowDownCloud() {
-	if c.aws != nil && c.controlPlaneNodes == 1 {
+	if c.hasAllDelays || c.aws != nil && c.controlPlaneNodes == 1 {
 		c.aws.SetDelays(aws.ReportedDelays)
 	}
+	if c.hasAllDelays {
+		c.aws.SetFaults(slowCloud)
+	}
+}
+
+// withAllDelays is for the scenarios on AWS whose times are compared with each other, and with those of TestBenchWholeMigration. That
+// simulation also has delays that the emulator lacks: Auto Scaling takes 10 s to launch an instance, and a minute to notice a
+// termination through EC2. Its workers take from two to four minutes to become Ready, whereas all instances here have [slowCloud]'s delay.
+func withAllDelays(s clusterSpec) clusterSpec {
+	s.hasAllDelays = true
+	return s
 }
 
 // withFrequentBackups keeps CI short. Unless etcd-manager's leader happens to be replaced last, Muster waits for its next backup, which

@@ -44,7 +44,7 @@
 //   - default: gossip to None up to the last step that allows a rollback, and that rollback.
 //   - loaded: the same with private subnets, a bastion, Cluster Autoscaler, a warm pool with its lifecycle hook, and IAM roles for
 //     service accounts.
-//   - guide: kOps's own procedure, for comparison.
+//   - guide: kOps's own procedure, for comparison. guide-3 and one-command-3 have AWS's delays, and their instances boot as slowly.
 //   - migrate-hybrid: with only kOps 1.37 in PATH, muster migrate on a terminal migrates from hybrid.
 //     migrate-elsewhere has a Ctrl-C during the canary, and continues on another machine.
 //   - then-1.37: migrate, and the upgrade to kOps 1.37 by the command on its last screen. guide-1.37 is guide, and kops reconcile with kOps 1.37.

@@ -318,6 +318,9 @@ func (d desk) startMuster(args ...string) *ptytest.Session {
 	cmd.Env, cmd.Dir = d.env, d.home
 	d.logf("$ muster %s", strings.Join(cmd.Args[1:], " "))
 	term := ptytest.Start(d.T, cmd)
+	if d.hasAllDelays { // most of the migration passes between two questions
+		term.Timeout = commandTimeout
+	}
 	d.keepScreen(term)
 	return term
 }

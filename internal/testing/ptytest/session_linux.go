@@ -1,6 +1,7 @@
 package ptytest
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"regexp"
@@ -18,6 +19,9 @@ const Columns, Rows = 80, 24
 
 // A Session is a command in a terminal, and the person in front of it.
 type Session struct {
+	// Timeout bounds each wait of [Session.Expect] and [Session.WantExit]. Default 30 minutes.
+	Timeout time.Duration
+
 	t     *testing.T
 	cmd   *exec.Cmd
 	user  *os.File
@@ -90,7 +94,7 @@ func (s *Session) Lines() []string {
 
 func (s *Session) String() string { return strings.Join(s.Lines(), "\n") }
 
-// expectTimeout bounds the wait for one line, or for the end.
+// expectTimeout bounds the wait for one line, or for the end, unless [Session.Timeout] is set.
 const expectTimeout = 30 * time.Minute
 
 // Expect waits for a line that matches a pattern, after the one that it last returned. It fails at once if the command asks another
@@ -98,7 +102,7 @@ const expectTimeout = 30 * time.Minute
 func (s *Session) Expect(pattern string) string {
 	s.t.Helper()
 	re := regexp.MustCompile(pattern)
-	for deadline, over := time.After(expectTimeout), false; ; {
+	for deadline, over := time.After(cmp.Or(s.Timeout, expectTimeout)), false; ; {
 		lines := s.Lines()
 		for i := s.read; i < len(lines); i++ {
 			if re.MatchString(lines[i]) {
@@ -175,7 +179,7 @@ func (s *Session) WantExit(code int) {
 	s.t.Helper()
 	select {
 	case <-s.ended:
-	case <-time.After(expectTimeout):
+	case <-time.After(cmp.Or(s.Timeout, expectTimeout)):
 		s.t.Fatalf("the command has not ended:\n%s", s)
 	}
 	s.t.Logf("$ %s\n%s", strings.Join(s.cmd.Args, " "), s)
