@@ -73,7 +73,7 @@ func (w *workspace) planMigration() []step {
 func (w *workspace) applyStep(s step) {
 	w.Helper()
 	w.generate(newKops)
-	if s.prints("muster patch terraform") {
+	if s.ID != "expose" { // the plan is for the patch that Muster advises, but newKops may be one that leaves the addresses out
 		w.patch()
 	}
 	w.tryBefore(s.ID)

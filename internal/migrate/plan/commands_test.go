@@ -33,13 +33,34 @@ func TestTerraformIsAppliedOnlyAfterItWasPatchedAndChecked(t *testing.T) {
 		{cluster.Hetzner, Balancer, cluster.Gossip, StepUpdateWorkers, false},
 	} {
 		p := viaTerraform(tt.on, tt.endpoints)
-		p.From = tt.from
+		p.From, p.OtherPatch = tt.from, "1.36.2"
 		want := `update cluster .*\n`
 		if tt.patched {
 			want += `  muster patch terraform DIR --yes &&\n`
 		}
 		want += `.*muster terraform targets .*--step ` + string(tt.step) + `.*\n.* plan -out.*\n.* show .*\n.* \| muster terraform check .* &&\n  terraform -chdir=DIR apply `
 		if got := strings.Join(p.commands(tt.step), "\n"); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("%+v:\n%s", tt, got)
+		}
+	}
+}
+
+func TestOnlyTheFilesOfAKopsThatLeavesTheAddressesOutArePatched(t *testing.T) {
+	for _, tt := range []struct {
+		planned, used string
+		patched       bool
+	}{
+		{"1.36.2", "", true},
+		{"1.36.3", "", false},
+		{"1.36.2", "1.36.3", false},
+		{"1.36.3", "1.36.2", true},
+		{"", "1.36.2", true}, // a released plan names no patch
+	} {
+		p := viaTerraform(cluster.AWS, Balancer)
+		p.OtherPatch = tt.planned
+
+		got := strings.Join(p.Commands(StepUpdateWorkers, Workspace{KopsVersion: tt.used}), "\n")
+		if strings.Contains(got, "muster patch terraform") != tt.patched {
 			t.Errorf("%+v:\n%s", tt, got)
 		}
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -27,7 +28,7 @@ func specChangesCommand(w Workspace) shell.Line { return w.Muster("reconcile spe
 // applyStep returns the commands that generate kOps's Terraform files, patch them if needed, and apply the step's part.
 func (p *Problem) applyStep(id StepID) func(Workspace) shell.Script {
 	return func(w Workspace) shell.Script {
-		script := p.applyScript(w, id, p.needsPatch(id))
+		script := p.applyScript(w, id, p.needsPatch(w, id))
 		switch {
 		case id.ChangesTemplates() != "" && kops.On(p.Cloud).Applied != kops.Kept:
 			return script.Then(shell.Script{Notes: []string{p.machineWarning()}})
@@ -94,14 +95,16 @@ func generateScript(w Workspace, id StepID) shell.Script {
 }
 
 // needsPatch reports whether the files that kOps generates for a step lack the addresses of the load balancer.
-func (p *Problem) needsPatch(id StepID) bool {
+func (p *Problem) needsPatch(w Workspace, id StepID) bool {
 	if p.Cloud != cluster.AWS || p.Endpoints != Balancer || p.To == cluster.Gossip {
 		return false
 	}
 	if id.Restores() != "" {
 		return p.From == cluster.Hybrid || p.Upgrade
 	}
-	return !p.Release().Has(kops.TerraformHasAddresses)
+
+	// A run may use another patch than its plan, and a stored plan may not name its own.
+	return kops.PatchOf(cmp.Or(w.KopsVersion, p.MigratingKops())).Has(kops.TerraformLacksAddresses)
 }
 
 // proveScript returns a command for a worker of each group that fails unless it reaches every address.

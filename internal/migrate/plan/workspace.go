@@ -13,6 +13,8 @@ import (
 type Workspace struct {
 	// Target has the kOps that migrates as its binary.
 	shell.Target
+	// KopsVersion is the version of that binary. Default: the one that the plan was made for.
+	KopsVersion string
 	// KopsBefore is the binary of the kOps that a rollback restores with.
 	KopsBefore string
 	// Dir is kOps's output directory. Root is the root module's directory, if different, and Module the address by

@@ -150,6 +150,10 @@ func describeUnreadyUpdatedInstance(groups []cloud.Group, nodes []corev1.Node) (
 // workspace returns the directories, binaries, addresses and worker names to fill into the commands printed for a step.
 func (w *observer) workspace() plan.Workspace {
 	ws := w.Workspace
+	if w.Migrating != nil {
+		ws.KopsVersion = w.Migrating.Version
+	}
+
 	if w.last == nil {
 		return ws
 	}

@@ -129,6 +129,9 @@ func (a *Applier) addCommands(_ context.Context, _ step.Snapshot, s plan.Planned
 func (a *Applier) workspace() plan.Workspace {
 	t := a.config
 	w := plan.Workspace{Target: a.env.ShellWith(a.env.Kops), Dir: t.Dir, Root: t.Binary.Root, Module: t.Module}
+	if a.env.Kops != nil {
+		w.KopsVersion = a.env.Kops.Version
+	}
 	if a.env.OldKops != nil {
 		w.KopsBefore = a.env.OldKops.Path
 	}
