@@ -127,6 +127,9 @@ func rewriteAs(c *cobra.Command, line []string) (command string, cost int, ok bo
 	cost += more
 
 	hasOtherWord := slices.ContainsFunc(words, func(w string) bool { return slices.Contains(c.SuggestFor, w) })
+	if hasOtherWord {
+		cost-- // c wins a tie with a command that would take that word for a cluster's name
+	}
 	if cost > 0 || hasOtherWord {
 		command = shell.Command("%s", slices.Concat([]string{c.Root().Name()}, path, operands)).String()
 	}

@@ -36,6 +36,7 @@ func TestALineThatNoCommandTakesNamesTheOneThatWasMeant(t *testing.T) {
 		{"a subcommand misspelt", "reconcile abrot atlas.k8s.local -y", "reconcile abort atlas.k8s.local -y"},
 		{"which is no cluster's name", "reconcile abrot", "reconcile abort NAME"},
 		{"another word for an approval", "reconcile release atlas.k8s.local", "approve atlas.k8s.local"},
+		{"the same without a name", "reconcile release", "approve"},
 		{"the same for a fleet", "fleet release --plan w.yaml", "fleet approve --plan w.yaml"},
 		{"a top-level command below another", "reconcile rollback atlas.k8s.local -y", "rollback atlas.k8s.local -y"},
 		{"a command without a noun misspelt", "migrat", "migrate"},
