@@ -77,6 +77,7 @@ func TestTranscripts(t *testing.T) {
 			"soak":     silent(func(words []string) { p.controls.Soak, _ = time.ParseDuration(words[0]) }),
 			"fits":     silent(func(words []string) { p.podsPerNode, _ = strconv.ParseInt(words[0], 10, 64) }),
 			"wait":     silent(func(words []string) { p.wait(words[0]) }),
+			"invalid":  silent(func(words []string) { p.invalid = make([]roll.Failure, len(words)) }),
 			"holdups":  silent(func([]string) { p.showsHoldUps = true }),
 			"stored":   func(args string) (string, error) { p.stored = []byte(args); return "", nil },
 			"look":     p.look,

@@ -26,6 +26,10 @@ import (
 
 // A world is a cluster in which nothing happens by itself. All its objects are in the namespace shop.
 type world struct {
+	// inOtherGroup has the nodes of a second instance group, and invalid the failures of the cluster's validation.
+	inOtherGroup []string
+	invalid      []roll.Failure
+
 	now       time.Time
 	instances []roll.Instance
 	pods      []*corev1.Pod
@@ -70,6 +74,8 @@ func (w *world) setNode(name string, traits ...string) {
 		switch key, value, _ := strings.Cut(trait, "="); key {
 		case "zone":
 			w.zones[name] = value
+		case "other-group":
+			w.inOtherGroup = append(w.inOtherGroup, name)
 		case "detached":
 			i.Detached = true
 		case "tainted":
@@ -89,14 +95,21 @@ func (w *world) setNode(name string, traits ...string) {
 }
 
 func (w *world) snapshot() roll.Snapshot {
-	g := roll.Group{Name: "nodes", Instances: w.instances, Budget: limit.Budget{Together: w.together}}
+	budget := limit.Budget{Together: w.together}
+	groups := []roll.Group{{Name: "nodes", Budget: budget}, {Name: "others", Budget: budget}}
 	for _, i := range w.instances {
+		g := &groups[0]
+		if slices.Contains(w.inOtherGroup, i.ID) {
+			g = &groups[1]
+		}
+
+		g.Instances = append(g.Instances, i)
 		if !i.Detached {
 			g.Desired++
 		}
 	}
 
-	return roll.Snapshot{Time: w.now, Groups: []roll.Group{g}}
+	return roll.Snapshot{Time: w.now, Groups: groups, Failures: w.invalid}
 }
 
 func (w *world) summaries() (all []Pod) {
