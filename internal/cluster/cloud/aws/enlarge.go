@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 )
@@ -91,18 +89,21 @@ func (o *Operator) Shrink(ctx context.Context, group string) (err error) {
 	if err != nil || !enlarged {
 		return err
 	}
+
 	if sizesOf(g).desired > was.desired {
-		// The group is still trying to launch an instance. If it succeeds just now, it has to take that one again.
 		if err := o.resize(ctx, group, was.sizes); err != nil {
 			return err
 		}
-		if err := o.await(ctx, "the group has no surplus instance", func(ctx context.Context) (bool, error) {
-			g, err := o.scalingGroup(ctx, group)
-			return len(activeInstanceIDs(g)) <= int(was.desired), err
-		}); err != nil {
-			return err
-		}
 	}
+
+	// A launch may still succeed. The group has to take that instance again while its policy is to take the newest.
+	if err := o.await(ctx, "the group has no surplus instance", func(ctx context.Context) (bool, error) {
+		g, err := o.groupAfterLaunches(ctx, group)
+		return err == nil && len(activeInstanceIDs(g)) <= int(was.desired), err
+	}); err != nil {
+		return err
+	}
+
 	if err := o.configure(ctx, group, was); err != nil {
 		return err
 	}
@@ -114,34 +115,4 @@ func (o *Operator) configure(ctx context.Context, group string, to settings) err
 		AutoScalingGroupName: &group, MinSize: &to.min, DesiredCapacity: &to.desired, MaxSize: &to.max, TerminationPolicies: to.terminationPolicies,
 	})
 	return err
-}
-
-// recentActivities is how many of a group's activities are read to find its latest launch.
-const recentActivities = 20
-
-// LaunchFailure returns why a group's latest launch has failed, and when; empty if it has not.
-func (o *Operator) LaunchFailure(ctx context.Context, group string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, o.timeout)
-	defer cancel()
-	// The activities are sorted by their start, the newest first (Auto Scaling API Reference, DescribeScalingActivities).
-	out, err := callUnrecorded(ctx, describeActivities, group, o.autoscaling.DescribeScalingActivities,
-		&autoscaling.DescribeScalingActivitiesInput{AutoScalingGroupName: &group, MaxRecords: aws.Int32(recentActivities)})
-	if err != nil {
-		return "", wrap(err, "read the activities of %s", group)
-	}
-
-	for _, a := range out.Activities {
-		// A group without Spot capacity also loses instances, and each of those is an activity.
-		verb, _, _ := strings.Cut(aws.ToString(a.Description), " ")
-		if verb == "Terminating" || verb == "Detaching" {
-			continue
-		}
-
-		if a.StatusCode != types.ScalingActivityStatusCodeFailed && a.StatusCode != types.ScalingActivityStatusCodeCancelled {
-			return "", nil
-		}
-		return fmt.Sprintf("%s (%s UTC)", aws.ToString(a.StatusMessage), aws.ToTime(a.StartTime).UTC().Format(time.TimeOnly)), nil
-	}
-
-	return "", nil
 }

@@ -13,7 +13,7 @@ import (
 // TestTheOperatorsPermissionsAreItsCalls reads the calls from the source, since some are made only for a cluster in trouble.
 func TestTheOperatorsPermissionsAreItsCalls(t *testing.T) {
 	called, listed := map[string]bool{}, map[string]bool{}
-	for _, name := range []string{"operator.go", "surge.go", "register.go", "contract.go", "versions.go", "expose.go", "unexpose.go", "securitygroups.go", "detach.go", "enlarge.go", "attach.go", "classic_clients.go", "successor.go"} {
+	for _, name := range []string{"operator.go", "surge.go", "register.go", "contract.go", "versions.go", "expose.go", "unexpose.go", "securitygroups.go", "detach.go", "enlarge.go", "activities.go", "attach.go", "classic_clients.go", "successor.go"} {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
 		if err != nil {
 			t.Fatal(err)
