@@ -25,7 +25,7 @@ var notAwaited = map[string]string{
 	"DetachLoadBalancers":                 "DeleteClassic waits for it",
 	"UpdateAutoScalingGroup":              "no source says that a group shows its settings late, and Cluster Autoscaler may change them at any time",
 	"CreateOrUpdateTags":                  "no source says that a group shows its tags late",
-	"DeleteTags":                          "restoring a group from a tag a second time does no harm",
+	"DeleteTags":                          "restoring a group from a tag a second time does no harm, and whatever enlarges one writes its tag again",
 
 	"CreateTargetGroup":                   "tagForAdoption, which always follows, waits for it",
 	"AddTags":                             "only a later step's kOps reads the tags",

@@ -50,10 +50,13 @@ func (o *Operator) Enlarge(ctx context.Context, group string) (err error) {
 		if len(was.terminationPolicies) == 0 {
 			was.terminationPolicies = []string{"Default"}
 		}
-		if err := o.tagGroup(ctx, group, tagEnlarged, was.String()); err != nil {
-			return err
-		}
 	}
+
+	// The tag is written in any case, since a read may still show one that Shrink has deleted.
+	if err := o.tagGroup(ctx, group, tagEnlarged, was.String()); err != nil {
+		return err
+	}
+
 	return o.configure(ctx, group, settings{sizes{was.min, was.desired + 1, max(was.max, was.desired+1)}, []string{"NewestInstance"}})
 }
 

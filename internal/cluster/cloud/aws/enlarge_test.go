@@ -59,3 +59,19 @@ func TestShrinkRestoresTheTerminationPolicyOnlyAfterTheSurplusInstanceHasLeft(t 
 		})
 	}
 }
+
+// A read may still show the tag that Shrink has just deleted.
+func TestEnlargeAlwaysSavesTheSettingsAndHasTheNewestInstanceGoFirst(t *testing.T) {
+	for name, tags := range map[string]string{"without the tag": "", "with the tag": enlargedFromTwo} {
+		f := &fakeAWS{answers: map[string][]answer{"DescribeAutoScalingGroups": {groupOf("", tags, "i-a InService 2", "i-b InService 2")}}}
+
+		err := operatorOn(t, f).Enlarge(t.Context(), asgName)
+
+		got := f.calls(map[string][]string{
+			"CreateOrUpdateTags": {"Tags.member.1.Value"}, "UpdateAutoScalingGroup": {"DesiredCapacity", "TerminationPolicies.member.1"},
+		})
+		if diff := cmp.Diff([]string{"CreateOrUpdateTags 2 2 2 Default", "UpdateAutoScalingGroup 3 NewestInstance"}, got); diff != "" || err != nil {
+			t.Errorf("%s: %v; changes (-want +got):\n%s", name, err, diff)
+		}
+	}
+}

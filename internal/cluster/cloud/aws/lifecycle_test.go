@@ -230,6 +230,8 @@ func TestUndoSurgeNeverLeavesFewerInstancesThanBefore(t *testing.T) {
 		"killed after it was back": {map[string][]answer{"DescribeInstances": {out}, "DescribeAutoScalingInstances": {memberships("i-old InService 2")},
 			"DescribeAutoScalingGroups": {groupOf("", saved, "i-b InService 2", "i-new InService 3", "i-old InService 2")}},
 			[]string{"TerminateInstanceInAutoScalingGroup i-new true", "UpdateAutoScalingGroup 2 2 2", forget}, ""},
+		"the tag is from the call before": {map[string][]answer{"DescribeInstances": {out}, "DescribeAutoScalingGroups": {groupOf("", saved, "i-b InService 2", "i-new InService 3")}},
+			[]string{save, "UpdateAutoScalingGroup 2 2 3", "AttachInstances i-old", "TerminateInstanceInAutoScalingGroup i-new true", "UpdateAutoScalingGroup 2 2 2", forget}, ""},
 		"it never left": {map[string][]answer{"DescribeInstances": {out}, "DescribeAutoScalingInstances": {memberships("i-old InService 2")},
 			"DescribeAutoScalingGroups": {groupOf("", "", "i-old InService 2", "i-new InService 3")}}, nil, ""},
 		"another change is under way": {map[string][]answer{"DescribeInstances": {out}, "DescribeAutoScalingGroups": {groupOf("", "", "i-b InService 2")},

@@ -76,12 +76,14 @@ func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []st
 	}
 	if !begun {
 		was = sizesOf(g)
-		if err := o.tagGroup(ctx, group, tagSizes, fmt.Sprintf("%d %d %d", was.min, was.desired, was.max)); err != nil {
-			return err
-		}
 	}
 	inGroup := activeInstanceIDs(g)
 	if len(back) > 0 {
+		// The tag is written in any case, since a read may still show one that the call before has deleted.
+		if err := o.tagGroup(ctx, group, tagSizes, fmt.Sprintf("%d %d %d", was.min, was.desired, was.max)); err != nil {
+			return err
+		}
+
 		// Replacements that the group has not started yet are not needed any more, and there has to be room for the old ones.
 		now, room := int32(len(inGroup)), int32(len(inGroup)+len(back))
 		if err := o.resize(ctx, group, sizes{min(was.min, now), now, max(was.max, room)}); err != nil {
