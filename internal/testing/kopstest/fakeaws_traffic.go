@@ -39,9 +39,19 @@ func (p FakeAWS) endEnlargement(ctx context.Context, group, old string, removeSu
 			return
 		}
 
-		g.Replacing = slices.DeleteFunc(g.Replacing, func(id string) bool { return id == old })
-		g.Size--
 		removeSurplus(s)
+
+		// Below the number of its members, a group would terminate one (Auto Scaling API Reference, UpdateAutoScalingGroup).
+		members := 0
+		for _, i := range s.Instances {
+			if i.Group == g.Name && !i.Detached && !i.Warm {
+				members++
+			}
+		}
+		if members < g.Size {
+			g.Replacing = slices.DeleteFunc(g.Replacing, func(id string) bool { return id == old })
+			g.Size--
+		}
 	})
 }
 

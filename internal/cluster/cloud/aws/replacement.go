@@ -41,6 +41,20 @@ func (e enlargement) enlarged() sizes {
 	return sizes{desired, desired, max(e.max, desired)}
 }
 
+// withRoomFor returns an enlargement that keeps as many of the ended entries as a group needs for its members, and the group's sizes.
+// Without an entry, a member too many would become a part of the group's own size.
+func (e enlargement) withRoomFor(members int, ended []string) (enlargement, sizes) {
+	tooMany := max(members-int(e.enlarged().desired), 0)
+	e.old = slices.Concat(e.old, ended[:min(tooMany, len(ended))])
+
+	// Below the number of its instances, the group would choose which to terminate.
+	to := e.enlarged()
+	to.desired = max(to.desired, int32(members))
+	to.max = max(to.max, to.desired)
+
+	return e, to
+}
+
 // AddReplacement makes a group launch one instance more, in place of an old one that stays in the group until
 // [Operator.RemoveSurplus]. Concurrent calls for a group share their requests, as do those of RemoveSurplus.
 func (o *Operator) AddReplacement(ctx context.Context, group, old string) error {
@@ -50,7 +64,7 @@ func (o *Operator) AddReplacement(ctx context.Context, group, old string) error 
 
 // RemoveSurplus ends what [Operator.AddReplacement] has begun for an old instance, and otherwise changes nothing. It detaches
 // surplus, which is the old instance, its replacement, or empty if none was launched. It terminates nothing: a group that still has
-// too many instances keeps them.
+// too many instances stays enlarged in the old one's name, until a later call names a surplus.
 func (o *Operator) RemoveSurplus(ctx context.Context, group, old, surplus string) error {
 	err := o.resizings.do(ctx, &resizing{group: group, old: old, surplus: surplus}, o.removeSurpluses)
 	return wrap(err, "restore the size of %s", group)
@@ -143,30 +157,42 @@ func (o *Operator) removeSurpluses(ctx context.Context, group string, batch []*r
 	if err != nil {
 		return err
 	}
-	e := enlargementOf(g)
-	if !slices.ContainsFunc(batch, func(r *resizing) bool { return slices.Contains(e.old, shortID(r.old)) }) {
+	tagged := enlargementOf(g).old
+	if !slices.ContainsFunc(batch, func(r *resizing) bool { return slices.Contains(tagged, shortID(r.old)) }) {
 		return nil
 	}
 
-	e.old = e.counted(g)
+	// A size that falls without a member's removal takes back a launch, which the group may have begun.
+	active := activeInstanceIDs(g)
+	cancelsLaunch := slices.ContainsFunc(batch, func(r *resizing) bool { return !slices.Contains(active, r.surplus) })
+	if cancelsLaunch {
+		if g, err = o.groupAfterLaunches(ctx, group); err != nil {
+			return err
+		}
+	}
+
+	rest := enlargementOf(g)
+	rest.old = rest.counted(g)
 	remaining := activeInstanceIDs(g)
+	var ended []string
 	var removals []*resizing
 	for _, r := range batch {
-		at := slices.Index(e.old, shortID(r.old))
+		at := slices.Index(rest.old, shortID(r.old))
 		if at < 0 {
 			continue
 		}
 
-		e.old = slices.Delete(e.old, at, at+1)
+		rest.old, ended = slices.Delete(rest.old, at, at+1), append(ended, shortID(r.old))
 		if member := slices.Index(remaining, r.surplus); member >= 0 {
 			remaining, removals = slices.Delete(remaining, member, member+1), append(removals, r)
 		}
 	}
 
-	// Below the number of its instances, the group would choose which to terminate.
-	to := e.enlarged()
-	to.desired = max(to.desired, int32(len(remaining)))
-	to.max = max(to.max, to.desired)
+	e, to := rest.withRoomFor(len(remaining), ended)
+	changesNothing := len(removals) == 0 && len(e.old) == len(tagged)
+	if changesNothing {
+		return nil
+	}
 
 	if len(removals) > 0 {
 		withSurplus := to.desired + int32(len(removals))
@@ -177,15 +203,36 @@ func (o *Operator) removeSurpluses(ctx context.Context, group string, batch []*r
 			return err
 		}
 	}
-
 	if err := o.resize(ctx, group, to); err != nil {
 		return err
 	}
+
+	if cancelsLaunch {
+		members, err := o.countMembersExcept(ctx, group, removals)
+		if err != nil {
+			return err
+		}
+		if members > int(to.desired) { // a launch has begun since the last read
+			e, to = rest.withRoomFor(members, ended)
+			if err := o.resize(ctx, group, to); err != nil {
+				return err
+			}
+		}
+	}
+
 	if err := o.saveEnlargement(ctx, g, e); err != nil {
 		return err
 	}
 
 	return o.awaitEnlargement(ctx, group, e)
+}
+
+// countMembersExcept counts a group's instances after its launches, without the removed ones, which it may still list.
+func (o *Operator) countMembersExcept(ctx context.Context, group string, removals []*resizing) (int, error) {
+	g, err := o.groupAfterLaunches(ctx, group)
+	removed := lists.Map(removals, func(r *resizing) string { return r.surplus })
+
+	return len(without(activeInstanceIDs(g), removed)), err
 }
 
 // removeMembers takes the surplus instances out of a group, and decrements its desired size for each.

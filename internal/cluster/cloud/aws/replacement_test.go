@@ -31,6 +31,11 @@ type fakeGroup struct {
 	requests int
 	// changesLeft is how many changes it accepts before it acts as if the caller had been killed; negative for all.
 	changesLeft int
+	// isSlow makes the group launch only what a test begins. It lists such an instance after two reads of its activities.
+	isSlow bool
+	// unlisted counts the launches under way, and beginsAtResize those that begin just before the next change of the sizes.
+	unlisted, beginsAtResize int
+	activityReads            int
 }
 
 func newFakeGroup(t *testing.T, size int32) *fakeGroup {
@@ -45,10 +50,24 @@ func (g *fakeGroup) scale() {
 		g.t.Errorf("a group of %d instances gets the sizes %v", len(g.members), g.sizes)
 	}
 
-	for len(g.members) < int(g.desired) {
-		g.launched++
-		g.members = append(g.members, fmt.Sprintf("i-%017x", g.launched))
+	for !g.isSlow && len(g.members) < int(g.desired) {
+		g.launch()
 	}
+}
+
+func (g *fakeGroup) launch() {
+	g.launched++
+	g.members = append(g.members, fmt.Sprintf("i-%017x", g.launched))
+}
+
+func (g *fakeGroup) describeActivities() string {
+	g.activityReads++
+	for ; g.activityReads%2 == 0 && g.unlisted > 0; g.unlisted-- {
+		g.launch()
+	}
+
+	const launch = "<member><Description>Launching a new EC2 instance</Description><StatusCode>WaitingForInstanceId</StatusCode></member>"
+	return "<Activities>" + strings.Repeat(launch, g.unlisted) + "</Activities>"
 }
 
 func (g *fakeGroup) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -64,6 +83,8 @@ func (g *fakeGroup) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case action == "DescribeAutoScalingGroups":
 		result = g.describe()
+	case action == "DescribeScalingActivities":
+		result = g.describeActivities()
 	case g.changesLeft == 0:
 		http.Error(w, "killed", http.StatusForbidden)
 		return
@@ -119,6 +140,7 @@ func (g *fakeGroup) change(action string, form url.Values) (result string) {
 
 	if action == "UpdateAutoScalingGroup" {
 		g.sizes = sizes{number("MinSize"), number("DesiredCapacity"), number("MaxSize")}
+		g.unlisted, g.beginsAtResize = g.unlisted+g.beginsAtResize, 0
 	}
 	g.scale()
 
@@ -210,6 +232,66 @@ func TestAnEnlargedGroupLaunchesNothingTwiceAfterAKillBeforeEachChange(t *testin
 			t.Fatal(err)
 		}
 		g.checkReplaced(old)
+	}
+}
+
+func TestAGroupRemembersItsSizeWhileItHasAnInstanceTooMany(t *testing.T) {
+	for name, meanwhile := range map[string]func(*fakeGroup){
+		"the replacement is a member":    func(g *fakeGroup) { g.launch() },
+		"it is being launched":           func(g *fakeGroup) { g.unlisted = 1 },
+		"its launch begins just now":     func(g *fakeGroup) { g.beginsAtResize = 1 },
+		"a lost worker was replaced too": func(g *fakeGroup) { g.members = g.members[1:]; g.launch(); g.launch() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := newFakeGroup(t, 2)
+			o, old := g.operator(), g.members[0]
+			g.isSlow = true
+			if err := o.AddReplacement(t.Context(), "nodes", old); err != nil {
+				t.Fatal(err)
+			}
+
+			meanwhile(g)
+			if err := o.TerminateSurplus(t.Context(), "nodes", old, ""); err != nil {
+				t.Fatal(err)
+			}
+			seen, _ := g.observe(o)
+			if g.desired != 3 || len(g.members) != 3 || len(seen.Replacing) != 1 || seen.Desired != 2 || seen.Max != 2 {
+				t.Fatalf("a group of %d instances has the sizes %v and the tags %v", len(g.members), g.sizes, g.tags)
+			}
+
+			if err := o.RemoveSurplus(t.Context(), "nodes", seen.Replacing[0], g.members[2]); err != nil {
+				t.Fatal(err)
+			}
+			if g.sizes != (sizes{2, 2, 2}) || len(g.tags) != 1 {
+				t.Errorf("the group ends with the sizes %v and the tags %v", g.sizes, g.tags)
+			}
+		})
+	}
+}
+
+func TestAReplacementThatWasNeverLaunchedIsCancelled(t *testing.T) {
+	g := newFakeGroup(t, 2)
+	o, old := g.operator(), g.members[0]
+	g.isSlow = true
+
+	err := cmp.Or(o.AddReplacement(t.Context(), "nodes", old), o.TerminateSurplus(t.Context(), "nodes", old, ""))
+	if err != nil || g.sizes != (sizes{2, 2, 2}) || len(g.tags) != 1 {
+		t.Errorf("%v; the group ends with the sizes %v and the tags %v", err, g.sizes, g.tags)
+	}
+}
+
+// Capacity Rebalancing launches instances beyond the desired size. The fake fails the test if that is set below the number of members.
+func TestAGroupNeverHasToChooseWhichWorkerEnds(t *testing.T) {
+	g := newFakeGroup(t, 2)
+	o, old := g.operator(), g.members[0]
+	if err := o.AddReplacement(t.Context(), "nodes", old); err != nil {
+		t.Fatal(err)
+	}
+
+	g.launch()
+	g.launch()
+	if err := o.RemoveSurplus(t.Context(), "nodes", old, old); err != nil || slices.Contains(g.members, old) {
+		t.Errorf("%v; the members are %v", err, g.members)
 	}
 }
 

@@ -205,6 +205,11 @@ func activeInstanceIDs(g types.AutoScalingGroup) (ids []string) {
 	return ids
 }
 
+// without returns the IDs that are not among some others.
+func without(ids, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(others, id) })
+}
+
 func (o *Operator) resize(ctx context.Context, group string, to sizes) error {
 	_, err := change(ctx, o, updateGroup, group, o.autoscaling.UpdateAutoScalingGroup,
 		&autoscaling.UpdateAutoScalingGroupInput{AutoScalingGroupName: &group, MinSize: &to.min, DesiredCapacity: &to.desired, MaxSize: &to.max})
