@@ -17,8 +17,8 @@ var notAwaited = map[string]string{
 	"TerminateInstances": "its callers observe until the instance is gone, and terminating it again does no harm",
 
 	"DetachInstances":                     "its callers observe until the replacement runs, and UndoSurge waits for the state Detaching to end",
-	"AttachInstances":                     "UndoSurge counts the instances itself, and waits for InService before it detaches one",
-	"TerminateInstanceInAutoScalingGroup": "UndoSurge counts the instances itself, and Shrink waits for the surplus one to leave",
+	"AttachInstances":                     "UndoSurge adds the instances to those that it reads, and waits for InService before it detaches one",
+	"TerminateInstanceInAutoScalingGroup": "UndoSurge leaves the instance out of those that it reads, and Shrink waits for the surplus one to leave",
 	"AttachLoadBalancerTargetGroups":      "the step's check waits for healthy targets",
 	"AttachLoadBalancers":                 "the run stops afterwards",
 	"DetachLoadBalancerTargetGroups":      "deleteTargetGroups waits for it",

@@ -251,6 +251,48 @@ func TestUndoSurgeNeverLeavesFewerInstancesThanBefore(t *testing.T) {
 	}
 }
 
+// A group with more members than its desired size terminates those with the oldest launch template, which have the pods.
+func TestUndoSurgeCountsTheMembersThatAGroupGainsMeanwhile(t *testing.T) {
+	short, full := groupOf("", "", "i-b InService 2"), groupOf("", "", "i-b InService 2", "i-new Pending 3")
+	attached := groupOf("", "", "i-b InService 2", "i-new InService 3", "i-old InService 2")
+	none, unlisted, listed := answer{status: http.StatusOK}, launchActivity("WaitingForInstanceId", ""), launchActivity("PreInService", "i-new")
+	const withoutLaunch, withLaunch, attach = "UpdateAutoScalingGroup 1 1 2", "UpdateAutoScalingGroup 2 2 3", "AttachInstances i-old"
+
+	for name, tt := range map[string]struct {
+		groups, activities, attachments []answer
+		want                            []string
+	}{
+		"a launch is under way": {
+			groups: []answer{short, short, full}, activities: []answer{unlisted, listed}, want: []string{withLaunch, attach},
+		},
+		"a launch begins just before the size falls": {
+			groups: []answer{short, short, short, full}, activities: []answer{none, unlisted, listed}, want: []string{withoutLaunch, withLaunch, attach},
+		},
+		"an autoscaler adds a worker after the attachment": {
+			groups: []answer{short, short, short, attached}, want: []string{withoutLaunch, attach},
+		},
+		"the attachment succeeds, and its repetition is refused": {
+			groups: []answer{full, full, full, attached}, attachments: []answer{queryError(400, "ValidationError", "no")}, want: []string{withLaunch, attach},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := &fakeAWS{answers: map[string][]answer{
+				"DescribeInstances":            {instancesPage("", machine("i-old", "running", "2", ""))},
+				"DescribeAutoScalingInstances": {memberships(), memberships("i-old InService 2")},
+				"DescribeAutoScalingGroups":    tt.groups, "DescribeScalingActivities": tt.activities, "AttachInstances": tt.attachments,
+			}}
+
+			err := operatorOn(t, f).UndoSurge(t.Context(), asgName, []string{"i-old"}, nil, confirmed)
+
+			want := slices.Concat([]string{"CreateOrUpdateTags muster.dev/sizes 2 2 2"}, tt.want,
+				[]string{tagOld, "DetachInstances i-old true", "UpdateAutoScalingGroup 2 2 2", "DeleteTags muster.dev/sizes"})
+			if diff := cmp.Diff(want, f.changes()); diff != "" || (err == nil) != (tt.attachments == nil) {
+				t.Errorf("%v; changes (-want +got):\n%s", err, diff)
+			}
+		})
+	}
+}
+
 func TestUndoSurgeKeepsAnInstanceWhoseTerminationIsNotConfirmed(t *testing.T) {
 	for name, tt := range map[string]struct {
 		detach answer

@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // tagSizes saves a group's minimum, desired and maximum size while they are changed, so that they survive a crash.
@@ -64,7 +65,7 @@ func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []st
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, o.timeout*time.Duration(2+len(remove)))
+	ctx, cancel := context.WithTimeout(ctx, o.timeout*time.Duration(3+len(remove)))
 	defer cancel()
 	g, err := o.scalingGroup(ctx, group)
 	if err != nil {
@@ -77,33 +78,35 @@ func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []st
 	if !begun {
 		was = sizesOf(g)
 	}
+
+	candidates := back
+	if begun {
+		candidates = old // the interrupted call may have attached any of them
+	}
+
 	inGroup := activeInstanceIDs(g)
+	var attached, terminated []string
 	if len(back) > 0 {
 		// The tag is written in any case, since a read may still show one that the call before has deleted.
 		if err := o.tagGroup(ctx, group, tagSizes, fmt.Sprintf("%d %d %d", was.min, was.desired, was.max)); err != nil {
 			return err
 		}
 
-		// Replacements that the group has not started yet are not needed any more, and there has to be room for the old ones.
-		now, room := int32(len(inGroup)), int32(len(inGroup)+len(back))
-		if err := o.resize(ctx, group, sizes{min(was.min, now), now, max(was.max, room)}); err != nil {
-			return err
+		inGroup, err = o.makeRoom(ctx, group, was, len(back))
+		if err == nil {
+			attached, err = o.attachToGroup(ctx, group, back)
 		}
-		for ids := range slices.Chunk(back, maxAttach) {
-			if _, err := change(ctx, o, attachInstances, group, o.autoscaling.AttachInstances, &autoscaling.AttachInstancesInput{AutoScalingGroupName: &group, InstanceIds: ids}); err != nil {
-				// For example, the instance's AMI may be gone, and AttachInstances requires it.
-				was.desired = max(was.desired, int32(len(inGroup)))
-				return errors.Join(gone, err, o.restoreSizes(ctx, group, was))
-			}
-			inGroup = append(inGroup, ids...)
+		if err != nil { // for example, the instance's AMI may be gone, and AttachInstances requires it
+			return errors.Join(gone, err, o.shrinkTo(ctx, group, was, candidates, attached, nil))
 		}
+		inGroup = append(inGroup, attached...)
 	}
+
 	for _, id := range remove {
-		if len(inGroup) <= int(was.desired) {
+		if len(inGroup)-len(terminated) <= int(was.desired) {
 			break
 		}
-		at := slices.Index(inGroup, id)
-		if at < 0 {
+		if !slices.Contains(inGroup, id) {
 			continue
 		}
 		if ok, err := confirm(ctx, id); !ok {
@@ -115,12 +118,47 @@ func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []st
 		if err != nil {
 			return err
 		}
-		inGroup = slices.Delete(inGroup, at, at+1)
+		terminated = append(terminated, id)
 	}
-	if begun {
-		back = old // the interrupted call may have attached any of them
+
+	return errors.Join(gone, o.shrinkTo(ctx, group, was, candidates, attached, terminated))
+}
+
+// makeRoom cancels the launches that a group has not begun, and lets it take some more instances. It returns the group's members.
+func (o *Operator) makeRoom(ctx context.Context, group string, was sizes, more int) (members []string, _ error) {
+	// The second round finds a launch that has begun just before the size fell.
+	for round := range 2 {
+		g, err := o.groupAfterLaunches(ctx, group)
+		if err != nil {
+			return nil, err
+		}
+
+		counted := len(members)
+		members = activeInstanceIDs(g)
+		if round > 0 && len(members) <= counted {
+			break
+		}
+
+		now := int32(len(members))
+		if err := o.resize(ctx, group, sizes{min(was.min, now), now, max(was.max, now+int32(more))}); err != nil {
+			return nil, err
+		}
 	}
-	return errors.Join(gone, o.shrinkTo(ctx, group, was, inGroup, back))
+
+	return members, nil
+}
+
+// attachToGroup attaches instances, and returns those that the group has confirmed.
+func (o *Operator) attachToGroup(ctx context.Context, group string, all []string) (attached []string, _ error) {
+	for ids := range slices.Chunk(all, maxAttach) {
+		in := &autoscaling.AttachInstancesInput{AutoScalingGroupName: &group, InstanceIds: ids}
+		if _, err := change(ctx, o, attachInstances, group, o.autoscaling.AttachInstances, in); err != nil {
+			return attached, err
+		}
+		attached = append(attached, ids...)
+	}
+
+	return attached, nil
 }
 
 // RestoreSize gives a group its former sizes if [Operator.UndoSurge] was interrupted, and otherwise changes nothing. It
@@ -137,11 +175,18 @@ func (o *Operator) RestoreSize(ctx context.Context, group string, old []string) 
 	if !begun {
 		return o.restoreMin(ctx, g)
 	}
-	return o.shrinkTo(ctx, group, was, activeInstanceIDs(g), old)
+	return o.shrinkTo(ctx, group, was, old, nil, nil)
 }
 
-// shrinkTo restores a group's sizes, after it has detached as many of the candidates as the group has instances too many.
-func (o *Operator) shrinkTo(ctx context.Context, group string, to sizes, inGroup, candidates []string) error {
+// shrinkTo restores a group's sizes, after it has detached as many of the candidates as the group has instances too many. attached and
+// terminated are the caller's own changes, which a read may not show yet.
+func (o *Operator) shrinkTo(ctx context.Context, group string, to sizes, candidates, attached, terminated []string) error {
+	g, err := o.groupAfterLaunches(ctx, group)
+	if err != nil {
+		return err
+	}
+
+	inGroup := without(lists.Union(activeInstanceIDs(g), attached), terminated)
 	candidates = slices.DeleteFunc(slices.Clone(candidates), func(id string) bool { return !slices.Contains(inGroup, id) })
 	detached, err := o.detachWithoutReplacement(ctx, group, candidates[:min(len(candidates), max(len(inGroup)-int(to.desired), 0))])
 	// Never go below the current count: the group would choose which instances to terminate, oldest first.
