@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
@@ -152,6 +153,25 @@ func TestASuccessorThatCannotBeReplacedLeavesAWayOnAndBack(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestARollbackAttachesAnOriginalWorkerWhoseSuccessorIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := setupThreeSpotWorkers(t)
+		canaryStep := slices.IndexFunc(s.file.Steps, func(p plan.Planned) bool { return p.ID.IsCanary() }) + 1
+		s.run(runstate.EndedStopped, reconcile.Config{Gates: s.until(s.file, canaryStep)}, s)
+
+		s.check(s.aws.FailLaunches(t.Context(), "nodes-a", kopstest.NoSpotCapacity))
+		s.interrupt(slices.Max(running(s.group("nodes-a"))), unhandled)
+		s.running.Wait()
+		_, progress := s.run(runstate.EndedRolledBack, reconcile.Config{Direction: journal.Back}, s)
+
+		s.check(s.aws.FailLaunches(t.Context(), "nodes-a", ""))
+		s.checkNothingIsOver(progress)
+		if left := running(s.group("nodes-a")); !slices.Equal(left, s.oldWorkers) {
+			t.Errorf("the workers are %v, want %v\n%s", left, s.oldWorkers, progress)
+		}
+	})
 }
 
 // checkStopIsHarmless fails the test unless all pods run, and all nodes take pods. Old workers may still be detached.

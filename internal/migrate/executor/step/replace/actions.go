@@ -90,6 +90,9 @@ func (r *Replacer) expectedReplacements(w step.Snapshot, g cloud.Group, p limit.
 		}
 		all = append(all, a)
 	}
+	for _, id := range r.strandedWorkers(s, g) {
+		all = append(all, reconcile.Action{ID: "attach/" + id, Group: g.Name, What: fmt.Sprintf("attach %s to %s again", id, g.Name)})
+	}
 	return all
 }
 

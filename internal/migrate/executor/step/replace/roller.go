@@ -136,7 +136,11 @@ func (r *roller) prepareAndRoll(ctx context.Context) error {
 	}
 
 	// A canary leaves its old worker in the group, and an old worker may have ended without Muster.
-	return cmp.Or(r.cluster.removeSurplus(ctx), err)
+	if err := cmp.Or(r.cluster.removeSurplus(ctx), err); err != nil {
+		return err
+	}
+
+	return r.attachStrandedWorkers(ctx)
 }
 
 // needsCleanup reports whether [roller.CleanUp] follows a roll that has ended with some result.
