@@ -35,6 +35,14 @@ func (s *setup) markedSuccessors() []string {
 	})
 }
 
+// taintedNodes returns the nodes that are marked for replacement.
+func (s *setup) taintedNodes() []string {
+	return slices.DeleteFunc(s.kube.Nodes(), func(name string) bool {
+		n := s.kube.Node(name)
+		return n == nil || !drain.IsScheduled(n)
+	})
+}
+
 // checkNothingIsOver fails the test if a worker is outside its group, a group does not have its desired size, or Cluster Autoscaler
 // may not remove a worker.
 func (a *appSetup) checkNothingIsOver(progress *trace) {
@@ -186,10 +194,16 @@ func TestAnAbortUnmarksTheCanary(t *testing.T) {
 		if marked := s.markedSuccessors(); len(marked) != 1 {
 			t.Fatalf("%v are marked, want the canary", marked)
 		}
+		if len(s.taintedNodes()) == 0 {
+			t.Fatal("no old worker is tainted")
+		}
 
 		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Abort}, nil)
 		if marked := s.markedSuccessors(); r.Ended != runstate.EndedAborted || len(marked) > 0 {
 			t.Errorf("%s, and %v are marked\n%s", r.Ended, marked, progress)
+		}
+		if tainted := s.taintedNodes(); len(tainted) > 0 {
+			t.Errorf("%v are still tainted\n%s", tainted, progress)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -72,16 +73,24 @@ func (r *Replacer) uncordonAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var errs []error
+
+	var patches errgroup.Group
+	patches.SetLimit(mostMarks)
 	for _, g := range w.Cloud.Groups {
 		for _, i := range g.Living() {
-			if n := nodes.ForInstance(i); n != nil && isMarked(n) {
-				errs = append(errs, drain.Uncordon(ctx, r.env.Kube, n.Name), drain.MarkScheduled(ctx, r.env.Kube, n.Name, false),
-					drain.MarkClosed(ctx, r.env.Kube, n.Name, false))
+			n := nodes.ForInstance(i)
+			if n == nil || !isMarked(n) {
+				continue
 			}
+
+			patches.Go(func() error {
+				return errors.Join(drain.Uncordon(ctx, r.env.Kube, n.Name), drain.MarkScheduled(ctx, r.env.Kube, n.Name, false),
+					drain.MarkClosed(ctx, r.env.Kube, n.Name, false))
+			})
 		}
 	}
-	return errors.Join(errs...)
+
+	return patches.Wait()
 }
 
 // downControlPlane is a [recovery.Cluster].

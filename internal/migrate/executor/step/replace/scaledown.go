@@ -79,7 +79,26 @@ func (r *Replacer) UnmarkNodes(ctx context.Context, checkLock func(context.Conte
 	if r.env.Kube == nil {
 		return nil
 	}
-	return r.unmarkSuccessors(ctx, nil, checkLock)
+	if err := r.unmarkSuccessors(ctx, nil, checkLock); err != nil {
+		return err
+	}
+
+	return r.unmarkOldNodes(ctx, checkLock)
+}
+
+// unmarkOldNodes removes the taints that old nodes keep between two steps, and during a pause.
+func (r *Replacer) unmarkOldNodes(ctx context.Context, checkLock func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, step.ObserveTimeout)
+	defer cancel()
+
+	if err := checkLock(ctx); err != nil {
+		return err
+	}
+	if err := retry.Call(ctx, func() error { return r.uncordonAll(ctx) }); err != nil {
+		return fmt.Errorf("old nodes may still have the taint %s: %w", drain.ScheduledTaint, err)
+	}
+
+	return nil
 }
 
 // unmarkSuccessors lets Cluster Autoscaler remove all marked workers again, except those that are still waiting.
