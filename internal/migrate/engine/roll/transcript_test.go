@@ -191,6 +191,13 @@ var startingClusters = map[string]struct {
 		launchOneEarly(w)
 		w.at(71*time.Second, "i-05 dies", func() { w.groups[2].remove(w.machine("i-05")) })
 	}},
+	"early-successor-has-a-rival": {surge, []int{1}, func(w *fakeCluster) {
+		launchOneEarly(w)
+		w.at(71*time.Second, "the group launches another instance", func() {
+			w.groups[2].extra++
+			w.fill(w.groups[2])
+		})
+	}},
 	"early-old-node-dies": {surge, []int{1}, func(w *fakeCluster) {
 		launchOneEarly(w)
 		w.at(71*time.Second, "i-03 dies", func() { w.groups[2].remove(w.machine("i-03")) })
