@@ -174,6 +174,30 @@ func TestARollbackAttachesAnOriginalWorkerWhoseSuccessorIsLost(t *testing.T) {
 	})
 }
 
+// The group is enlarged for the worker's successor, and replaces the worker too before Muster sees that it has ended.
+func TestAGroupWithLoadBalancersKeepsItsSizeIfItReplacesALostWorkerFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := trafficCase{workers: 2, pods: ingressPods(2), ofGroup: true}.setup(t, 1)
+		s := b.useSpot()
+
+		s.running.Go(func() {
+			for s.pause(7 * time.Second) {
+				if old := s.group("nodes-a").Replacing; len(old) > 0 {
+					s.apps.TerminateForOthers(old[0])
+					s.check(s.aws.Terminate(t.Context(), old[0]))
+					return
+				}
+			}
+		})
+		_, progress := b.wantEnd(runstate.EndedDone, journal.Forward)
+
+		b.checkNothingIsOver(progress)
+		if g := b.group("nodes-a"); g.Desired != b.workers || len(g.Replacing) > 0 {
+			t.Errorf("the group has the size %d, and is enlarged for %v\n%s", g.Desired, g.Replacing, progress)
+		}
+	})
+}
+
 // checkStopIsHarmless fails the test unless all pods run, and all nodes take pods. Old workers may still be detached.
 func (s *spotSetup) checkStopIsHarmless(progress *trace) {
 	s.t.Helper()
