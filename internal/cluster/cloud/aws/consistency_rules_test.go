@@ -17,15 +17,15 @@ var notAwaited = map[string]string{
 	"TerminateInstances": "its callers observe until the instance is gone, and terminating it again does no harm",
 
 	"DetachInstances":                     "its callers observe until the replacement runs, and UndoSurge waits for the state Detaching to end",
-	"AttachInstances":                     "UndoSurge counts the instances itself, and waits for InService before it detaches one",
-	"TerminateInstanceInAutoScalingGroup": "UndoSurge counts the instances itself, and Shrink waits for the surplus one to leave",
+	"AttachInstances":                     "UndoSurge adds the instances to those that it reads, and waits for InService before it detaches one",
+	"TerminateInstanceInAutoScalingGroup": "UndoSurge leaves the instance out of those that it reads, and Shrink waits for the surplus one to leave",
 	"AttachLoadBalancerTargetGroups":      "the step's check waits for healthy targets",
 	"AttachLoadBalancers":                 "the run stops afterwards",
 	"DetachLoadBalancerTargetGroups":      "deleteTargetGroups waits for it",
 	"DetachLoadBalancers":                 "DeleteClassic waits for it",
 	"UpdateAutoScalingGroup":              "no source says that a group shows its settings late, and Cluster Autoscaler may change them at any time",
 	"CreateOrUpdateTags":                  "no source says that a group shows its tags late",
-	"DeleteTags":                          "restoring a group from a tag a second time does no harm",
+	"DeleteTags":                          "restoring a group from a tag a second time does no harm, and whatever enlarges one writes its tag again",
 
 	"CreateTargetGroup":                   "tagForAdoption, which always follows, waits for it",
 	"AddTags":                             "only a later step's kOps reads the tags",

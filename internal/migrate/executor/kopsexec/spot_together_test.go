@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/engine/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/record/journal"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
@@ -152,6 +153,49 @@ func TestASuccessorThatCannotBeReplacedLeavesAWayOnAndBack(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestARollbackAttachesAnOriginalWorkerWhoseSuccessorIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := setupThreeSpotWorkers(t)
+		canaryStep := slices.IndexFunc(s.file.Steps, func(p plan.Planned) bool { return p.ID.IsCanary() }) + 1
+		s.run(runstate.EndedStopped, reconcile.Config{Gates: s.until(s.file, canaryStep)}, s)
+
+		s.check(s.aws.FailLaunches(t.Context(), "nodes-a", kopstest.NoSpotCapacity))
+		s.interrupt(slices.Max(running(s.group("nodes-a"))), unhandled)
+		s.running.Wait()
+		_, progress := s.run(runstate.EndedRolledBack, reconcile.Config{Direction: journal.Back}, s)
+
+		s.check(s.aws.FailLaunches(t.Context(), "nodes-a", ""))
+		s.checkNothingIsOver(progress)
+		if left := running(s.group("nodes-a")); !slices.Equal(left, s.oldWorkers) {
+			t.Errorf("the workers are %v, want %v\n%s", left, s.oldWorkers, progress)
+		}
+	})
+}
+
+// The group is enlarged for the worker's successor, and replaces the worker too before Muster sees that it has ended.
+func TestAGroupWithLoadBalancersKeepsItsSizeIfItReplacesALostWorkerFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := trafficCase{workers: 2, pods: ingressPods(2), ofGroup: true}.setup(t, 1)
+		s := b.useSpot()
+
+		s.running.Go(func() {
+			for s.pause(7 * time.Second) {
+				if old := s.group("nodes-a").Replacing; len(old) > 0 {
+					s.apps.TerminateForOthers(old[0])
+					s.check(s.aws.Terminate(t.Context(), old[0]))
+					return
+				}
+			}
+		})
+		_, progress := b.wantEnd(runstate.EndedDone, journal.Forward)
+
+		b.checkNothingIsOver(progress)
+		if g := b.group("nodes-a"); g.Desired != b.workers || len(g.Replacing) > 0 {
+			t.Errorf("the group has the size %d, and is enlarged for %v\n%s", g.Desired, g.Replacing, progress)
+		}
+	})
 }
 
 // checkStopIsHarmless fails the test unless all pods run, and all nodes take pods. Old workers may still be detached.
