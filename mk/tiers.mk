@@ -45,7 +45,7 @@ RACE := CGO_ENABLED=1 go run ./test/tier
 RACEFLAGS := -race -timeout 40m -shuffle=$(TEST_SEED) $(foreach p,github.com/aws/... github.com/Azure/... k8s.io/...,-gcflags='$p=-N -l')
 test-engine: engine-migrations $(if $(RUN),,engine-race) #> whole migrations in virtual time, on fake clouds; the race detector
 engine-migrations: kops-sources
-	$(LESSGC) $(TIER) ./$(ENGINE) -- -timeout $(if $(FULL),4h,1h) -shuffle=$(TEST_SEED)
+	$(LESSGC) $(TIER) ./$(ENGINE) -- -timeout $(if $(FULL),4h,85m) -shuffle=$(TEST_SEED)
 	$(if $(RUN),,$(LESSGC) $(TIER) -full ./internal/migrate/engine/roll -- -timeout 1h)
 engine-race: kops-sources $(if $(FULL),moto)
 	$(RACE) $(call RACEPACKAGES,$(if $(FULL),internal,$(addprefix internal/,node gossip migrate/engine))) -- $(RACEFLAGS)

@@ -201,6 +201,7 @@ var surveyedClusters = map[string]func(*testing.T, survey){
 
 // The journal records each check that passes. That is worth something only if a real cluster can make the check fail.
 func TestEveryCheckCanFail(t *testing.T) {
+	t.Parallel()
 	v := survey{}
 	for name, run := range surveyedClusters {
 		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { run(t, v) }) })

@@ -30,6 +30,7 @@ func (z cnames) LookupCNAME(_ context.Context, host string) (string, error) { re
 func (cnames) LookupNetIP(context.Context, string, string) ([]netip.Addr, error) { return nil, nil }
 
 func TestTheClassicLoadBalancerStaysWhileANameLeadsToIt(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const ofSpec, ofKubeconfig = "k8s.example.com", "admin.example.com"
 		s, _ := fakeSetup(t, withClassic, classicSpec+"  additionalSans:\n  - "+ofSpec+"\n")

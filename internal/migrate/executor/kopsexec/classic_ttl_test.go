@@ -106,6 +106,7 @@ func (z *hostedZone) wantDetachedAfter(t *testing.T, since time.Time, want time.
 }
 
 func TestTheClassicLoadBalancerStaysForTheTTLOfARecordThatHasMoved(t *testing.T) {
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		zone          hostedZone
 		isSeen, stays bool
@@ -143,6 +144,7 @@ func TestTheClassicLoadBalancerStaysForTheTTLOfARecordThatHasMoved(t *testing.T)
 }
 
 func TestAnUnknownTTLCountsAsAnHourAlsoWhileTheRunIsInterrupted(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		z := &hostedZone{name: nameInSpec}
 		s, f, nlb := zoneSetup(t, z, false)
@@ -168,6 +170,7 @@ func TestAnUnknownTTLCountsAsAnHourAlsoWhileTheRunIsInterrupted(t *testing.T) {
 }
 
 func TestTheWaitForATTLBeginsAgainIfTheNameReturns(t *testing.T) {
+	t.Parallel()
 	for name, back := range map[string]time.Duration{"for a moment": 2 * time.Minute, "for good": 1000 * time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -180,6 +180,7 @@ func (s *setup) compareWithDryRun(f plan.File, api http.RoundTripper, d journal.
 }
 
 func TestADryRunNamesTheResourcesThatEachStepChanges(t *testing.T) {
+	t.Parallel()
 	for name, start := range map[string]func(*testing.T) (*setup, plan.File, http.RoundTripper){
 		"load balancer": func(t *testing.T) (*setup, plan.File, http.RoundTripper) {
 			s, _ := fakeSetup(t, nil, "")

@@ -41,6 +41,7 @@ func swapVolume(st *kopstest.FakeState) {
 }
 
 func TestNothingMoreIsReplacedOnceEtcdHasLostData(t *testing.T) {
+	t.Parallel()
 	for what, tt := range map[string]struct {
 		lose  func(*quorumSetup)
 		where string

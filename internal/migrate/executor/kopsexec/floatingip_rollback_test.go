@@ -61,6 +61,7 @@ func (s *setup) alongTo(step plan.StepID) plan.File {
 }
 
 func TestRollbackFromFloatingIPs(t *testing.T) {
+	t.Parallel()
 	for _, step := range []plan.StepID{"hold-addresses", "serve", "add-agent", "canary", "remove-policy", "roll-control-plane"} {
 		synctest.Test(t, func(t *testing.T) {
 			s, h := listSetup(t)

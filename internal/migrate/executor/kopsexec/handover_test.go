@@ -268,6 +268,7 @@ func TestAFullNodeIsNamedAtOnceUnlessAnotherCanPull(t *testing.T) {
 }
 
 func TestARollbackBringsTheAPIBack(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ size, down int }{{1, 1}, {3, 1}, {3, 2}} {
 		t.Run(fmt.Sprintf("%d of %d down", c.down, c.size), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -296,6 +297,7 @@ func TestARollbackBringsTheAPIBack(t *testing.T) {
 
 // An API server without etcd accepts connections at times, so the load balancer sends it requests until it is replaced.
 func TestARollbackExcusesOnlyTheGapsOfABrokenSuccessor(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		fails       func(inGap, brokenRuns bool) bool
 		ended, text string

@@ -185,6 +185,7 @@ func (k *fakeKarpenter) interruptAt(f plan.File, n int) {
 }
 
 func TestKarpenterIsRestoredAfterAnInterruption(t *testing.T) {
+	t.Parallel()
 	// The changes of a run, by their number.
 	const paused, beforeNodeClass, surged, halfResumed = 1, 2, 4, 6
 	ends := map[journal.Direction]string{journal.Forward: runstate.EndedDone, journal.Back: runstate.EndedRolledBack}

@@ -90,6 +90,7 @@ func (d *dying) Terminate(ctx context.Context, id string) error {
 // A drain may take a quarter of an hour, and the node that is drained still counts for
 // etcd's quorum: it is not ended if it has become one of the last two.
 func TestAControlPlaneNodeIsNotEndedOnceAnotherHasDied(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := fakeSetup(t, nil, "")
 		f := s.plan(cluster.None)

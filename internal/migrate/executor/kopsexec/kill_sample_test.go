@@ -9,17 +9,31 @@ import "testing"
 func TestAMigrationByKopsThatIsKilledAnywhereEndsLikeOneThatIsNot(t *testing.T) { killAndResume(t, 71) }
 
 func TestAMigrationByKopsThatIsKilledAnywhereGoesBackToWhereItBegan(t *testing.T) {
-	killAndRollBack(t, 11)
+	t.Parallel()
+	killAndRollBack(t, 29)
 }
 
-func TestAHandoverThatIsKilledAnywhereLeavesNoInstanceOver(t *testing.T) { killHandover(t, 17) }
+func TestAHandoverThatIsKilledAnywhereLeavesNoInstanceOver(t *testing.T) {
+	t.Parallel()
+	killHandover(t, 31)
+}
 
 func TestEarlyHandoversThatAreKilledAnywhereLeaveNoInstanceOver(t *testing.T) {
-	killEarlyHandovers(t, 53)
+	t.Parallel()
+	killEarlyHandovers(t, 97)
 }
 
-func TestARecoveryThatIsKilledAnywhereIsResumed(t *testing.T) { killRecovery(t, 13) }
+func TestARecoveryThatIsKilledAnywhereIsResumed(t *testing.T) {
+	t.Parallel()
+	killRecovery(t, 29)
+}
 
-func TestEveryShapeOfClusterMigratesAndRollsBack(t *testing.T) { migrateAndRollBack(t, 7) }
+func TestEveryShapeOfClusterMigratesAndRollsBack(t *testing.T) {
+	t.Parallel()
+	migrateAndRollBack(t, 13)
+}
 
-func TestARollbackDoesWhatWasAnnounced(t *testing.T) { checkRollbacksKeepTheirPromise(t, 23) }
+func TestARollbackDoesWhatWasAnnounced(t *testing.T) {
+	t.Parallel()
+	checkRollbacksKeepTheirPromise(t, 47)
+}

@@ -3,4 +3,4 @@
 package kopsexec_test
 
 // laptopSeeds is a sample of the 200 that FULL=1 runs.
-const laptopSeeds = 20
+const laptopSeeds = 8

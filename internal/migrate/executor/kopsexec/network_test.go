@@ -153,6 +153,7 @@ func migrateOnLaptops(t *testing.T, seeds, controlPlaneNodes int, withOutage boo
 }
 
 func TestABadNetworkOfTheOperatorStopsNoMigration(t *testing.T) {
+	t.Parallel()
 	for nodes, seeds := range map[int]int{3: laptopSeeds, 1: laptopSeeds / 4} {
 		t.Run(fmt.Sprint(nodes, " control-plane nodes"), func(t *testing.T) {
 			migrateOnLaptops(t, seeds, nodes, false, func(l *laptop, r reconcile.Result) bool {
@@ -163,6 +164,7 @@ func TestABadNetworkOfTheOperatorStopsNoMigration(t *testing.T) {
 }
 
 func TestAnOutageOf30SecondsStopsEachOfThoseMigrations(t *testing.T) {
+	t.Parallel()
 	migrateOnLaptops(t, laptopSeeds, 3, true, func(l *laptop, r reconcile.Result) bool {
 		return r.Ended == runstate.EndedStopped && !l.apiReturns.IsZero()
 	})

@@ -14,7 +14,10 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
-func TestOutsideAWSAClusterOfManyGroupsLeavesGossip(t *testing.T) { onEveryCloud(t, migrateManyGroups) }
+func TestOutsideAWSAClusterOfManyGroupsLeavesGossip(t *testing.T) {
+	t.Parallel()
+	onEveryCloud(t, migrateManyGroups)
+}
 
 // stopWorker shuts the last worker down, and returns its node's name.
 func (s *elsewhere) stopWorker() (node string) {

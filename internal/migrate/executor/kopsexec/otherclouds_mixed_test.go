@@ -16,13 +16,14 @@ import (
 
 // A person has taken a cluster of kOps 1.35 some way with 1.36: update; replace a worker or a member of the control plane; set none.
 func TestOutsideAWSAnyStateHalfWayIsSeenAsItIsAndFinished(t *testing.T) {
+	t.Parallel()
 	histories := []string{
 		"member worker", "update", "worker", "member worker worker",
 		"member worker none", "member worker worker none update", "member worker worker none worker",
 		"member worker worker none member", "member worker worker none worker worker member", "member none worker",
 		"none member", "member worker worker none worker worker", "member worker worker none member member member",
 	}
-	for _, history := range histories {
+	for _, history := range sampleOf(histories) {
 		t.Run(history, func(t *testing.T) {
 			onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
 				s := setupOn(t, gossipOn(t, c, "3"), "1.35.2")

@@ -16,6 +16,7 @@ import (
 )
 
 func TestOutsideAWSEveryGoldenThatGossipsLeavesGossip(t *testing.T) {
+	t.Parallel()
 	for _, name := range cloudtest.Goldens(t) {
 		g := cloudtest.ReadGolden(t, name)
 		if g.Spec.Cloud == cluster.AWS || g.Spec.UsesNoneDNS() {
@@ -95,6 +96,7 @@ func TestOutsideAWSARunGoesOnAfterKopsDiedBetweenDeletingAndMaking(t *testing.T)
 }
 
 func TestOutsideAWSACanaryThatDoesNotJoinCostsOneWorkerAndIsRolledBack(t *testing.T) {
+	t.Parallel()
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
 		var s *elsewhere
 		if c == cluster.Azure || c == cluster.OpenStack {

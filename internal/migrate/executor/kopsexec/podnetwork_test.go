@@ -20,6 +20,7 @@ import (
 )
 
 func TestNothingIsDrainedForACanaryWhosePodsCannotBeReached(t *testing.T) {
+	t.Parallel()
 	for name, goOn := range map[string]func(*setup, *kopsexec.Config){
 		"the route appears":       func(s *setup, _ *kopsexec.Config) { s.booter.CutOffPods(func(string) bool { return false }) },
 		"the operator ignores it": func(_ *setup, c *kopsexec.Config) { c.IgnorePods = []string{"kube-system/muster-traffic-*"} },
@@ -76,6 +77,7 @@ func (s *setup) setResolvers(old, later kopstest.Resolver) {
 }
 
 func TestNothingIsDrainedForACanaryWhosePodsResolveNoService(t *testing.T) {
+	t.Parallel()
 	const invalid = "the kubelet has no valid clusterDNS"
 	for name, tt := range map[string]struct {
 		old, canary kopstest.Resolver

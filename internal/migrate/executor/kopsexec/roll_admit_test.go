@@ -53,6 +53,7 @@ func (s *slowControlPlane) connectionsHang() bool {
 }
 
 func TestANewAPIServerGetsNoConnectionsBeforeItIsReady(t *testing.T) {
+	t.Parallel()
 	for name, interrupted := range map[string]bool{"undisturbed": false, "a run ends before it registers the instance": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

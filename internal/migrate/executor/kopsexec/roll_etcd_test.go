@@ -43,6 +43,7 @@ func (isDown fakeEtcd) Probe(_ context.Context, members []netip.AddrPort) []erro
 }
 
 func TestNoControlPlaneNodeIsTerminatedWhileAnEtcdClusterLacksAMember(t *testing.T) {
+	t.Parallel()
 	const cilium = "  networking: {cilium: {etcdManaged: true}}\n"
 	// Each fault affects the new control-plane nodes.
 	type fault func(c *kopsexec.Config, old []cloud.Instance)

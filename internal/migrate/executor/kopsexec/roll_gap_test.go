@@ -66,6 +66,7 @@ func withoutZone(t *testing.T, group, path string, body []byte) []byte {
 
 // While one control-plane node is drained, another dies, and the cloud's answers leave it out.
 func TestAGapInTheObservationDoesNotHideADeadControlPlaneNode(t *testing.T) {
+	t.Parallel()
 	const url = "https://cloud.invalid"
 	for name, test := range map[string]struct {
 		on   cluster.Cloud

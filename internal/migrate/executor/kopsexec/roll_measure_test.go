@@ -269,6 +269,7 @@ func measureRoll(t *testing.T, b benchRoll) (f rollFigures) {
 const smallestRoll = 30
 
 func TestTheSmallestRollOfTheBenchmarkKeepsItsSurgeAndItsPods(t *testing.T) {
+	t.Parallel()
 	f := measureRoll(t, benchRoll{workers: smallestRoll, shutdown: benchDrain})
 
 	if f.mostInstances > smallestRoll*11/10 || f.hasty > 0 {

@@ -252,6 +252,7 @@ func TestARollResumedWithAnotherClustersAPIServerTerminatesNothing(t *testing.T)
 }
 
 func TestCordonedNodesAreDrainedOrLeftAlone(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, p := fakeSetup(t, nil, "")
 		s.resizeWorkers(p, 3)
@@ -343,6 +344,7 @@ func TestAControlPlaneNodeThatDoesNotJoinIsDiagnosed(t *testing.T) {
 }
 
 func TestARunReplacesAsManyWorkersAtOnceAsItsLimitAllows(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		maxAway        int
 		spec, changeTo string

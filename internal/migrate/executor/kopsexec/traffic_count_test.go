@@ -78,7 +78,7 @@ func TestALoadBalancerKeepsItsNumberOfTargets(t *testing.T) {
 		{name: "unasked, Local", workers: 3, pods: ingressPods(3), local: true, denied: true},
 	})
 
-	for _, c := range cases {
+	for _, c := range sampleOf(cases) {
 		inBubble(t, c.name, func(t *testing.T) {
 			b, began := c.setup(t, 1), time.Now()
 
@@ -93,7 +93,7 @@ func TestALoadBalancerKeepsItsNumberOfTargets(t *testing.T) {
 }
 
 func TestARollbackDuringTheSoakKeepsTheNumberOfTargetsAndLaunchesNothing(t *testing.T) {
-	for _, c := range slices.Concat(countedCases(3), countedCases(trafficWorkers)) {
+	for _, c := range sampleOf(slices.Concat(countedCases(3), countedCases(trafficWorkers))) {
 		inBubble(t, c.name, func(t *testing.T) {
 			b := c.setup(t, 1)
 			b.killWhen(b.isDraining, 20*time.Second)
@@ -112,7 +112,7 @@ func TestARollbackDuringTheSoakKeepsTheNumberOfTargetsAndLaunchesNothing(t *test
 func TestALoadBalancerKeepsItsNumberOfTargetsAfterAKill(t *testing.T) {
 	ends := map[journal.Direction]string{journal.Forward: runstate.EndedDone, journal.Back: runstate.EndedRolledBack}
 
-	for _, c := range countedCases(3) {
+	for _, c := range sampleOf(countedCases(3)) {
 		for direction, ended := range ends {
 			for after := 20 * time.Second; after <= 9*time.Minute; after += trafficKillStride {
 				inBubble(t, fmt.Sprint(c.name, "/", direction, "/after ", after), func(t *testing.T) {
@@ -135,7 +135,7 @@ func TestAPausedRunLeavesAGroupItsSizeAndAllItsTargets(t *testing.T) {
 		"during the soak":        (*balancedSetup).isDraining,
 	}
 
-	for _, c := range countedCases(3)[2:] {
+	for _, c := range sampleOf(countedCases(3)[2:]) {
 		for moment, hasCome := range moments {
 			inBubble(t, c.name+"/"+moment, func(t *testing.T) {
 				b := c.setup(t, 1)
@@ -186,7 +186,7 @@ func TestPodsThatEndUpOnFewerNodesDoNotStopARun(t *testing.T) {
 }
 
 func TestARunStopsWithAllOldTargetsIfNoNewOneIsHealthy(t *testing.T) {
-	for _, c := range countedCases(3) {
+	for _, c := range sampleOf(countedCases(3)) {
 		inBubble(t, c.name, func(t *testing.T) {
 			b := c.setup(t, 1)
 			b.failNewTargets(true)

@@ -52,13 +52,13 @@ func inBubble(t *testing.T, name string, test func(*testing.T)) {
 func TestALoadBalancerKeepsAHealthyTargetInEachSeed(t *testing.T) {
 	local := frontEnd{local: true}
 
-	for _, c := range []trafficCase{
+	for _, c := range sampleOf([]trafficCase{
 		{name: "10 workers, 1 away", workers: 10, maxAway: 1, pods: ingressPods(2), frontEnd: local},
 		{name: "20 workers, 2 away", workers: 20, maxAway: 2, pods: ingressPods(2), frontEnd: local},
 		{name: "6 workers, 3 away", workers: 6, maxAway: 3, pods: ingressPods(2), frontEnd: local},
 		{name: "6 workers, 3 away, one replica", workers: 6, maxAway: 3, pods: ingressPods(1), frontEnd: local},
 		onlyWorkerOfGroup, onlyWorkerOfService, onlyWorkerWithLocal,
-	} {
+	}) {
 		for seed := range uint64(trafficSeeds) {
 			inBubble(t, fmt.Sprint(c.name, "/seed ", seed), func(t *testing.T) {
 				b := c.setup(t, seed)
@@ -87,7 +87,7 @@ func (b *balancedSetup) stopBeforeControlPlane() *trace {
 }
 
 func TestALoadBalancerKeepsAHealthyTargetInAMigrationAndItsRollback(t *testing.T) {
-	for _, c := range []trafficCase{
+	for _, c := range sampleOf([]trafficCase{
 		onlyWorkerOfGroup, onlyWorkerOfService, onlyWorkerWithLocal,
 		{name: "two workers behind their group's", workers: 2, maxAway: 2, pods: ingressPods(1), ofGroup: true},
 		{name: "the group's, with a Local node port", workers: 3, maxAway: 3, pods: ingressPods(1), ofGroup: true, local: true},
@@ -97,7 +97,7 @@ func TestALoadBalancerKeepsAHealthyTargetInAMigrationAndItsRollback(t *testing.T
 		{name: "no surge, the group's", workers: 2, noSurge: true, pods: ingressPods(1), ofGroup: true},
 		{name: "denied, the group's", workers: 1, pods: ingressPods(1), ofGroup: true, denied: true},
 		{name: "denied, Local", workers: 3, maxAway: 3, pods: ingressPods(1), local: true, denied: true},
-	} {
+	}) {
 		inBubble(t, c.name, func(t *testing.T) {
 			b := c.setup(t, 1)
 

@@ -91,6 +91,7 @@ func gceWithApps(t *testing.T, c appCluster) (*appSetup, func(*kopsexec.Config))
 }
 
 func TestOutsideAWSAPodWithoutANodeWaitsForTheReplacement(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		a, connect := gceWithApps(t, appCluster{workloads: []workloadtest.Workload{
 			{Name: "ingress", Replicas: 2, OnePerNode: true, Startup: 4 * time.Minute},

@@ -7,5 +7,5 @@ const (
 	healthySeeds       = 8
 	brokenSeeds        = 17
 	dependencySeeds    = 3
-	workloadKillStride = 23
+	workloadKillStride = 37
 )

@@ -248,7 +248,7 @@ func (d *decider) judgeMissing(e *entry, m *move, p progress) {
 		}
 		if d.mayReturn(m, s) {
 			if h.trouble.kind == noTrouble && d.hangs(e, s) {
-				h.trouble = trouble{kind: hung, text: "has stopped being ready", patience: ordinaryStart}
+				h.trouble = troubleOfHang(&s.Pod)
 				h.reason = "pod " + s.Name + " on node " + s.node + " " + h.trouble.text
 			}
 			h = d.judgeCrashes(e, m, s, h)

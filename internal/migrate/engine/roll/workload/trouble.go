@@ -41,7 +41,7 @@ const (
 	unschedulable
 	// crashing: a container has ended several times.
 	crashing
-	// hung: it was ready on a new node, and has stopped being so without a crash.
+	// hung: it was ready on a new node, and runs there without being so any more.
 	hung
 	// refused: the API server, the kubelet, the container runtime or a registry has returned an error.
 	refused
@@ -133,9 +133,21 @@ func containerTrouble(c corev1.ContainerStatus) trouble {
 	return troubleOfExit(c.Name, exit)
 }
 
+const inCrashLoop = "is in a crash loop (CrashLoopBackOff): "
+
 func troubleOfExit(container string, exit *corev1.ContainerStateTerminated) trouble {
-	text := fmt.Sprintf("is in a crash loop (CrashLoopBackOff): container %s has ended with exit code %d: %s", container, exit.ExitCode, quote(exit.Reason, exit.Message))
-	return trouble{kind: crashing, text: text}
+	text := fmt.Sprintf("container %s has ended with exit code %d: %s", container, exit.ExitCode, quote(exit.Reason, exit.Message))
+	return trouble{kind: crashing, text: inCrashLoop + text}
+}
+
+// troubleOfHang returns the trouble of a pod that runs, and has stopped being ready.
+func troubleOfHang(p *Pod) trouble {
+	t := trouble{kind: hung, text: "has stopped being ready", patience: ordinaryStart}
+	if exit, hasCrashed := strings.CutPrefix(p.lastCrash.text, inCrashLoop); hasCrashed {
+		t.text += ", and " + exit
+	}
+
+	return t
 }
 
 // rateLimit matches the status 429 of a registry in containerd's message, and the kubelet's own limit (pkg/kubelet/images/helpers.go).
