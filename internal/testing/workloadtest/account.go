@@ -33,6 +33,8 @@ type Record struct {
 	// SecondCrash is the first time at which a pod has crashed twice on a new node. BackOnOldNode is the first time after that at
 	// which a pod has become ready on an old node. Each is zero until then.
 	SecondCrash, BackOnOldNode time.Time
+	// FirstCrash and BackAfterFirstCrash are the same for one crash.
+	FirstCrash, BackAfterFirstCrash time.Time
 }
 
 // Termination is the end of a node's machine.
@@ -235,6 +237,9 @@ func (p *pod) noteStart(now time.Time) {
 	if isFirstReturn {
 		w.record.BackOnOldNode = now
 	}
+	if !p.node.isNew && !w.record.FirstCrash.IsZero() && w.record.BackAfterFirstCrash.IsZero() {
+		w.record.BackAfterFirstCrash = now
+	}
 
 	p.setWorks(true, now)
 }
@@ -247,6 +252,9 @@ func (p *pod) noteCrash(now time.Time) {
 	}
 
 	p.crashes++
+	if p.node.isNew && w.record.FirstCrash.IsZero() {
+		w.record.FirstCrash = now
+	}
 	if p.crashes == 2 && p.node.isNew && w.record.SecondCrash.IsZero() {
 		w.record.SecondCrash = now
 	}
