@@ -64,7 +64,7 @@ func (p *Position) addDetached(ids ...string) {
 
 // removeDetached takes note of a termination. In a rollback, a detached old worker takes the place of the terminated one.
 func (p *Position) removeDetached(id string) {
-	isReplaced := slices.ContainsFunc(p.OpenReplacements(), func(a OpenAction) bool { return a.Node == id })
+	isReplaced := p.hasOpenReplacement(func(a OpenAction) bool { return a.Node == id })
 
 	if at := slices.Index(p.Detached, id); at >= 0 {
 		p.Detached = slices.Concat(p.Detached[:at], p.Detached[at+1:])

@@ -20,6 +20,8 @@ type Position struct {
 	Begun bool
 	// Open are that step's actions without a successful outcome, in order.
 	Open []journal.Entry
+	// replacements has the latest intent of each action that replaces a node, by its ID.
+	replacements map[string]OpenAction
 	// Facts are those observed when the last step ended, the pass began, or the plan was made, whichever was last.
 	Facts []plan.Fact
 	// Nodes are the machines that were running then; nil if none were observed.
@@ -111,6 +113,7 @@ func (p *Position) Apply(f plan.File, e journal.Entry) error {
 	case e.Kind == journal.Intent:
 		p.closeAction(e.Action)
 		p.Open, p.LeftRunning = append(p.Open, e), nil
+		p.noteIntent(e)
 	case e.Kind == journal.Outcome && e.Result == ResultDone && e.Action == RollID:
 		p.Open, p.Outage, p.SuccessorInDoubt = nil, nil, false // with the replacements that it found it did not need
 	case e.Kind == journal.Outcome && e.Result == ResultDone:
@@ -130,7 +133,7 @@ func (p *Position) finishAction(e journal.Entry) error {
 	for _, id := range d.Working {
 		p.Worked = addToSet(p.Worked, id)
 	}
-	if slices.ContainsFunc(p.OpenReplacements(), func(a OpenAction) bool { return a.ID == e.Action }) {
+	if p.hasOpenReplacement(func(a OpenAction) bool { return a.ID == e.Action }) {
 		p.LastTerminated, p.Outage, p.SuccessorInDoubt = journal.Outage{}, nil, false
 	}
 	p.closeAction(e.Action)
@@ -181,12 +184,31 @@ func IsCanaryLaunch(id string) bool { return strings.HasPrefix(id, CanaryPrefix)
 // OpenReplacements returns the open actions that replace a node, or have detached one for that.
 func (p *Position) OpenReplacements() (all []OpenAction) {
 	for _, e := range p.Open {
-		var i journal.IntentDetail
-		if e.Decode(&i) == nil && i.Node != "" && (i.Replaces > 0 || IsCanaryLaunch(e.Action)) {
-			all = append(all, OpenAction{e.Action, i})
+		if a, isReplacement := p.replacements[e.Action]; isReplacement {
+			all = append(all, a)
 		}
 	}
 	return all
+}
+
+func (p *Position) hasOpenReplacement(matches func(OpenAction) bool) bool {
+	return slices.ContainsFunc(p.Open, func(e journal.Entry) bool {
+		a, isReplacement := p.replacements[e.Action]
+		return isReplacement && matches(a)
+	})
+}
+
+// noteIntent decodes an intent once, since a replay asks for the open replacements at each of their entries.
+func (p *Position) noteIntent(e journal.Entry) {
+	if p.replacements == nil {
+		p.replacements = map[string]OpenAction{}
+	}
+	delete(p.replacements, e.Action)
+
+	var i journal.IntentDetail
+	if e.Decode(&i) == nil && i.Node != "" && (i.Replaces > 0 || IsCanaryLaunch(e.Action)) {
+		p.replacements[e.Action] = OpenAction{e.Action, i}
+	}
 }
 
 func addToSet(set map[string]bool, key string) map[string]bool {

@@ -50,7 +50,7 @@ func (p *Position) trackTime(e journal.Entry) {
 		if d.Pass != p.Pass.Number {
 			*c = stepClock{last: e.Time}
 		}
-		if len(p.OpenReplacements()) == 0 { // an action begins anew
+		if !p.hasOpenReplacement(func(OpenAction) bool { return true }) { // an action begins anew
 			c.worked = 0
 		}
 		c.isIdle, p.drivesTerraform = false, HasTerraformFlag(d)
