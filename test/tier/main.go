@@ -6,6 +6,7 @@
 // go test -tags, it does not run those again beside each tier, and it links no package that has no test to run.
 //
 // Without -full it runs the part of a tier that CI has time for: no file with the build tag full, and with -short.
+// Unless -run selects it, it also leaves out a test whose comment ends with the line //tier:full.
 package main
 
 import (
@@ -18,6 +19,7 @@ import (
 	"os/signal"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -61,6 +63,11 @@ func run(ctx context.Context, args []string) (passed bool, err error) {
 	}
 	defer os.Remove(events.Name())
 	defer events.Close()
+
+	if len(selected.slow) > 0 {
+		testFlags = append(testFlags, "-skip", "^("+strings.Join(selected.slow, "|")+")$")
+		fmt.Printf("%d slow tests run only with FULL=1.\n", len(selected.slow))
+	}
 
 	format := "pkgname-and-test-fails"
 	if *verbose {

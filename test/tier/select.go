@@ -33,6 +33,8 @@ func (t tier) tags() string {
 type selection struct {
 	packages []string
 	pattern  string // for -run
+	// slow are the tests that are left out because of [slowDirective].
+	slow []string
 }
 
 // selectTests finds the tests of a tier in some packages, or in all. An empty selection is an error, so that a mistyped
@@ -53,9 +55,12 @@ func selectTests(ctx context.Context, t tier, pattern string, packages []string)
 	s := selection{pattern: pattern}
 	var names []string
 	for file, pkg := range files {
-		tests, err := testsIn(file)
+		tests, slow, err := testsIn(file)
 		if err != nil {
 			return selection{}, err
+		}
+		if !t.full && pattern == "" {
+			s.slow = append(s.slow, slow...)
 		}
 		if tests = slices.DeleteFunc(tests, func(name string) bool { return !wanted.MatchString(name) }); len(tests) > 0 {
 			names, s.packages = append(names, tests...), append(s.packages, pkg)
@@ -113,17 +118,27 @@ func testFiles(ctx context.Context, tags string, packages []string) (map[string]
 
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)($|[^a-z])`)
 
-// testsIn returns the names of the functions in a file that go test runs.
-func testsIn(file string) ([]string, error) {
-	parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
+// slowDirective does for one test what the build tag full does for a file. It is the last line of the test's comment.
+const slowDirective = "//tier:full"
+
+// testsIn returns the names of the functions in a file that go test runs, and those of them that have the [slowDirective].
+func testsIn(file string) (names, slow []string, _ error) {
+	parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution|parser.ParseComments)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	var names []string
+
 	for _, decl := range parsed.Decls {
-		if f, ok := decl.(*ast.FuncDecl); ok && f.Recv == nil && f.Name.Name != "TestMain" && testName.MatchString(f.Name.Name) {
-			names = append(names, f.Name.Name)
+		f, ok := decl.(*ast.FuncDecl)
+		if !ok || f.Recv != nil || f.Name.Name == "TestMain" || !testName.MatchString(f.Name.Name) {
+			continue
+		}
+
+		names = append(names, f.Name.Name)
+		if f.Doc != nil && f.Doc.List[len(f.Doc.List)-1].Text == slowDirective {
+			slow = append(slow, f.Name.Name)
 		}
 	}
-	return names, nil
+
+	return names, slow, nil
 }

@@ -17,10 +17,12 @@ func TestATierIsTheTestsThatItsTagAdds(t *testing.T) {
 		want               selection
 		wantErr            string
 	}{
-		{name: "no tag", want: selection{packages: []string{"example/mixed"}}},
-		{name: "a tag", tag: "kops", want: selection{[]string{"example/mixed"}, "(^(TestSlow)$)"}},
-		{name: "in full", tag: "kops", full: true, want: selection{[]string{"example/heavy", "example/mixed"}, "(^(TestHeavy|TestSlow)$)"}},
-		{name: "a pattern", tag: "kops", full: true, pattern: "Heavy|Passes/a|b", want: selection{[]string{"example/heavy"}, "(^(TestHeavy)$)/(a|b)"}},
+		{name: "no tag", want: selection{packages: []string{"example/mixed"}, slow: []string{"TestPasses"}}},
+		{name: "no tag, in full", full: true, want: selection{packages: []string{"example/mixed"}}},
+		{name: "a slow test by its name", pattern: "Passes", want: selection{packages: []string{"example/mixed"}, pattern: "Passes"}},
+		{name: "a tag", tag: "kops", want: selection{[]string{"example/mixed"}, "(^(TestSlow)$)", nil}},
+		{name: "in full", tag: "kops", full: true, want: selection{[]string{"example/heavy", "example/mixed"}, "(^(TestHeavy|TestSlow)$)", nil}},
+		{name: "a pattern", tag: "kops", full: true, pattern: "Heavy|Passes/a|b", want: selection{[]string{"example/heavy"}, "(^(TestHeavy)$)/(a|b)", nil}},
 		{name: "a mistyped tag", tag: "kop", wantErr: `no test in ./... has the tags "kop"`},
 		{name: "a pattern of another tier", tag: "kops", pattern: "Passes", wantErr: `matches "Passes"`},
 	} {

@@ -83,6 +83,8 @@ func (a *appSetup) whenPilotHasMoved(api http.RoundTripper, key string, delay ti
 }
 
 // Twelve workers soak for longer than Cluster Autoscaler waits.
+//
+//tier:full
 func TestClusterAutoscalerRemovesNoSuccessor(t *testing.T) {
 	for name, ignoresAnnotation := range map[string]bool{"with the annotation": false, "without it": true} {
 		t.Run(name, func(t *testing.T) {

@@ -29,6 +29,7 @@ func (z cnames) LookupCNAME(_ context.Context, host string) (string, error) { re
 
 func (cnames) LookupNetIP(context.Context, string, string) ([]netip.Addr, error) { return nil, nil }
 
+//tier:full
 func TestTheClassicLoadBalancerStaysWhileANameLeadsToIt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -105,6 +105,7 @@ func (z *hostedZone) wantDetachedAfter(t *testing.T, since time.Time, want time.
 	}
 }
 
+//tier:full
 func TestTheClassicLoadBalancerStaysForTheTTLOfARecordThatHasMoved(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -143,6 +144,7 @@ func TestTheClassicLoadBalancerStaysForTheTTLOfARecordThatHasMoved(t *testing.T)
 	}
 }
 
+//tier:full
 func TestAnUnknownTTLCountsAsAnHourAlsoWhileTheRunIsInterrupted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -169,6 +171,7 @@ func TestAnUnknownTTLCountsAsAnHourAlsoWhileTheRunIsInterrupted(t *testing.T) {
 	})
 }
 
+//tier:full
 func TestTheWaitForATTLBeginsAgainIfTheNameReturns(t *testing.T) {
 	t.Parallel()
 	for name, back := range map[string]time.Duration{"for a moment": 2 * time.Minute, "for good": 1000 * time.Hour} {

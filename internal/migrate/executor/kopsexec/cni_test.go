@@ -111,6 +111,8 @@ func stepsBeforeControlPlane(f plan.File) int {
 }
 
 // The control plane applies an add-on either before the roll begins, or during it.
+//
+//tier:full
 func TestARolloutOfTheCNIStopsNeitherAMigrationNorItsRollback(t *testing.T) {
 	for _, appliedAfter := range []time.Duration{0, 30 * time.Second} {
 		t.Run(fmt.Sprint("applied after ", appliedAfter), func(t *testing.T) {
@@ -156,6 +158,7 @@ func TestAMigrationWaitsForTheFirstNodesOfTheCNIAndShowsNoFault(t *testing.T) {
 	})
 }
 
+//tier:full
 func TestARestartOfTheCNIOnAnOldWorkerHoldsNothingUp(t *testing.T) {
 	for _, maxAway := range []int{0, 1} {
 		t.Run(fmt.Sprint("--max-away ", maxAway), func(t *testing.T) {
@@ -187,6 +190,8 @@ func TestACNIThatBreaksOnTheFirstNodeStopsTheRunBeforeAnyLaunch(t *testing.T) {
 }
 
 // The node is being drained by then. If it were terminated, the rollout would go on to break the next.
+//
+//tier:full
 func TestACNIThatBreaksOnALaterNodeKeepsTheOldWorkers(t *testing.T) {
 	for cause, isSilent := range map[string]bool{"is in a crash loop": false, "is not ready": true} {
 		t.Run(cause, func(t *testing.T) {

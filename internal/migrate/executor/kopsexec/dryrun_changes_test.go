@@ -179,6 +179,7 @@ func (s *setup) compareWithDryRun(f plan.File, api http.RoundTripper, d journal.
 	}
 }
 
+//tier:full
 func TestADryRunNamesTheResourcesThatEachStepChanges(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(*testing.T) (*setup, plan.File, http.RoundTripper){

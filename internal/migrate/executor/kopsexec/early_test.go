@@ -187,6 +187,7 @@ func failStrictCheck(o *cloud.Observation) {
 	}
 }
 
+//tier:full
 func TestAControlPlaneWhoseSuccessorsCannotComeEarlyIsStillReplaced(t *testing.T) {
 	showing := func(edit func(*cloud.Observation)) func(*quorumSetup) {
 		return func(s *quorumSetup) { s.provider = editedProvider{s.provider, edit} }

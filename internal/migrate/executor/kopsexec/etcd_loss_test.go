@@ -40,6 +40,7 @@ func swapVolume(st *kopstest.FakeState) {
 	}
 }
 
+//tier:full
 func TestNothingMoreIsReplacedOnceEtcdHasLostData(t *testing.T) {
 	t.Parallel()
 	for what, tt := range map[string]struct {

@@ -60,6 +60,7 @@ func (s *setup) alongTo(step plan.StepID) plan.File {
 	return f
 }
 
+//tier:full
 func TestRollbackFromFloatingIPs(t *testing.T) {
 	t.Parallel()
 	for _, step := range []plan.StepID{"hold-addresses", "serve", "add-agent", "canary", "remove-policy", "roll-control-plane"} {

@@ -267,6 +267,7 @@ func TestAFullNodeIsNamedAtOnceUnlessAnotherCanPull(t *testing.T) {
 	}
 }
 
+//tier:full
 func TestARollbackBringsTheAPIBack(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ size, down int }{{1, 1}, {3, 1}, {3, 2}} {
@@ -296,6 +297,8 @@ func TestARollbackBringsTheAPIBack(t *testing.T) {
 }
 
 // An API server without etcd accepts connections at times, so the load balancer sends it requests until it is replaced.
+//
+//tier:full
 func TestARollbackExcusesOnlyTheGapsOfABrokenSuccessor(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

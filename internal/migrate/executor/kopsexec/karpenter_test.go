@@ -184,6 +184,7 @@ func (k *fakeKarpenter) interruptAt(f plan.File, n int) {
 	k.afterWrite, k.down = func() {}, false
 }
 
+//tier:full
 func TestKarpenterIsRestoredAfterAnInterruption(t *testing.T) {
 	t.Parallel()
 	// The changes of a run, by their number.

@@ -89,6 +89,8 @@ func (d *dying) Terminate(ctx context.Context, id string) error {
 
 // A drain may take a quarter of an hour, and the node that is drained still counts for
 // etcd's quorum: it is not ended if it has become one of the last two.
+//
+//tier:full
 func TestAControlPlaneNodeIsNotEndedOnceAnotherHasDied(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -18,21 +18,25 @@ func TestAHandoverThatIsKilledAnywhereLeavesNoInstanceOver(t *testing.T) {
 	killHandover(t, 31)
 }
 
+//tier:full
 func TestEarlyHandoversThatAreKilledAnywhereLeaveNoInstanceOver(t *testing.T) {
 	t.Parallel()
 	killEarlyHandovers(t, 97)
 }
 
+//tier:full
 func TestARecoveryThatIsKilledAnywhereIsResumed(t *testing.T) {
 	t.Parallel()
 	killRecovery(t, 29)
 }
 
+//tier:full
 func TestEveryShapeOfClusterMigratesAndRollsBack(t *testing.T) {
 	t.Parallel()
 	migrateAndRollBack(t, 13)
 }
 
+//tier:full
 func TestARollbackDoesWhatWasAnnounced(t *testing.T) {
 	t.Parallel()
 	checkRollbacksKeepTheirPromise(t, 47)

@@ -152,6 +152,7 @@ func migrateOnLaptops(t *testing.T, seeds, controlPlaneNodes int, withOutage boo
 	}
 }
 
+//tier:full
 func TestABadNetworkOfTheOperatorStopsNoMigration(t *testing.T) {
 	t.Parallel()
 	for nodes, seeds := range map[int]int{3: laptopSeeds, 1: laptopSeeds / 4} {
@@ -163,6 +164,7 @@ func TestABadNetworkOfTheOperatorStopsNoMigration(t *testing.T) {
 	}
 }
 
+//tier:full
 func TestAnOutageOf30SecondsStopsEachOfThoseMigrations(t *testing.T) {
 	t.Parallel()
 	migrateOnLaptops(t, laptopSeeds, 3, true, func(l *laptop, r reconcile.Result) bool {

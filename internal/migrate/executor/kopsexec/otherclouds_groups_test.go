@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
+//tier:full
 func TestOutsideAWSAClusterOfManyGroupsLeavesGossip(t *testing.T) {
 	t.Parallel()
 	onEveryCloud(t, migrateManyGroups)

@@ -15,6 +15,8 @@ import (
 )
 
 // A person has taken a cluster of kOps 1.35 some way with 1.36: update; replace a worker or a member of the control plane; set none.
+//
+//tier:full
 func TestOutsideAWSAnyStateHalfWayIsSeenAsItIsAndFinished(t *testing.T) {
 	t.Parallel()
 	histories := []string{

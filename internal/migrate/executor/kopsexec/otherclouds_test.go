@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
+//tier:full
 func TestOutsideAWSEveryGoldenThatGossipsLeavesGossip(t *testing.T) {
 	t.Parallel()
 	for _, name := range cloudtest.Goldens(t) {
@@ -95,6 +96,7 @@ func TestOutsideAWSARunGoesOnAfterKopsDiedBetweenDeletingAndMaking(t *testing.T)
 	})
 }
 
+//tier:full
 func TestOutsideAWSACanaryThatDoesNotJoinCostsOneWorkerAndIsRolledBack(t *testing.T) {
 	t.Parallel()
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {

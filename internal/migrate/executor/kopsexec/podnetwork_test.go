@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
+//tier:full
 func TestNothingIsDrainedForACanaryWhosePodsCannotBeReached(t *testing.T) {
 	t.Parallel()
 	for name, goOn := range map[string]func(*setup, *kopsexec.Config){
@@ -76,6 +77,7 @@ func (s *setup) setResolvers(old, later kopstest.Resolver) {
 	})
 }
 
+//tier:full
 func TestNothingIsDrainedForACanaryWhosePodsResolveNoService(t *testing.T) {
 	t.Parallel()
 	const invalid = "the kubelet has no valid clusterDNS"

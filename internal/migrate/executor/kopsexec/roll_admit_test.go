@@ -52,6 +52,7 @@ func (s *slowControlPlane) connectionsHang() bool {
 	return s.registered.Load() && s.booting.active() && !s.booting.activeOrEndedWithin(-time.Minute)
 }
 
+//tier:full
 func TestANewAPIServerGetsNoConnectionsBeforeItIsReady(t *testing.T) {
 	t.Parallel()
 	for name, interrupted := range map[string]bool{"undisturbed": false, "a run ends before it registers the instance": true} {

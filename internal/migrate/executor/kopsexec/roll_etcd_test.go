@@ -42,6 +42,7 @@ func (isDown fakeEtcd) Probe(_ context.Context, members []netip.AddrPort) []erro
 	return results
 }
 
+//tier:full
 func TestNoControlPlaneNodeIsTerminatedWhileAnEtcdClusterLacksAMember(t *testing.T) {
 	t.Parallel()
 	const cilium = "  networking: {cilium: {etcdManaged: true}}\n"

@@ -65,6 +65,8 @@ func withoutZone(t *testing.T, group, path string, body []byte) []byte {
 }
 
 // While one control-plane node is drained, another dies, and the cloud's answers leave it out.
+//
+//tier:full
 func TestAGapInTheObservationDoesNotHideADeadControlPlaneNode(t *testing.T) {
 	t.Parallel()
 	const url = "https://cloud.invalid"

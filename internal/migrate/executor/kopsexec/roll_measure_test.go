@@ -268,6 +268,7 @@ func measureRoll(t *testing.T, b benchRoll) (f rollFigures) {
 // smallestRoll is the smallest size of make bench RUN=Roll.
 const smallestRoll = 30
 
+//tier:full
 func TestTheSmallestRollOfTheBenchmarkKeepsItsSurgeAndItsPods(t *testing.T) {
 	t.Parallel()
 	f := measureRoll(t, benchRoll{workers: smallestRoll, shutdown: benchDrain})

@@ -251,6 +251,7 @@ func TestARollResumedWithAnotherClustersAPIServerTerminatesNothing(t *testing.T)
 	}
 }
 
+//tier:full
 func TestCordonedNodesAreDrainedOrLeftAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -343,6 +344,7 @@ func TestAControlPlaneNodeThatDoesNotJoinIsDiagnosed(t *testing.T) {
 	})
 }
 
+//tier:full
 func TestARunReplacesAsManyWorkersAtOnceAsItsLimitAllows(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {

@@ -157,6 +157,7 @@ func (a *appSetup) countingWorkers(most *int) func(*kopsexec.Config) {
 	})
 }
 
+//tier:full
 func TestAMigrationFitsIntoTheRoomThatIsLeft(t *testing.T) {
 	for n, s := range shortages {
 		for m, groups := range []int{1, 3} {

@@ -161,6 +161,7 @@ func (c *command) refusals(d journal.Direction) string {
 	return fmt.Sprint(p.Refused, p.Missing, p.Denied, err)
 }
 
+//tier:full
 func TestEachCheckAppliesToEachWayIntoARun(t *testing.T) {
 	if len(runnerFaults) != len(runner.Checks) {
 		t.Errorf("there are %d checks, and faults for %d", len(runner.Checks), len(runnerFaults))

@@ -163,6 +163,7 @@ func (a *appSetup) rollBackWithoutLaunches() {
 	a.checkNoInstanceIsLeftOver()
 }
 
+//tier:full
 func TestARunThatEndsDuringTheSoakGoesOnOrBack(t *testing.T) {
 	ways := map[string]func(*appSetup){"on": func(a *appSetup) { a.wantMigrated(nil) }, "back": (*appSetup).rollBackWithoutLaunches}
 

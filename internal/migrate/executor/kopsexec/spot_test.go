@@ -54,6 +54,8 @@ func (s *spotSetup) interruptAtRandom(d dice, workers int) {
 }
 
 // Each seed replaces the workers, and stops where a run waits for approval. Then it goes on or rolls back.
+//
+//tier:full
 func TestSpotInterruptionsStopNothing(t *testing.T) {
 	forEachSeed(t, spotSeeds, func(t *testing.T, seed int) {
 		d := newDice(5000 + seed)

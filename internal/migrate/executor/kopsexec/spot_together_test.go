@@ -79,6 +79,7 @@ func setupThreeSpotWorkers(t *testing.T) *spotSetup {
 	return setupWithSpot(t, appCluster{workers: 3, controlPlane: 1, bootTime: 2 * time.Minute, workloads: []workloadtest.Workload{web}})
 }
 
+//tier:full
 func TestAnInterruptionStopsNoGroupWhoseSuccessorsStartTogether(t *testing.T) {
 	moments := map[string]moment{
 		"a detached worker": detachedWorker, "an empty successor": emptySuccessor, "the node of a pilot": soakingPilot,
@@ -116,6 +117,7 @@ func TestASlowPodGetsItsTimeAgainAfterAnInterruption(t *testing.T) {
 	})
 }
 
+//tier:full
 func TestASuccessorThatCannotBeReplacedLeavesAWayOnAndBack(t *testing.T) {
 	for name, test := range map[string]struct {
 		when      moment

@@ -92,6 +92,7 @@ func TestALoadBalancerKeepsItsNumberOfTargets(t *testing.T) {
 	}
 }
 
+//tier:full
 func TestARollbackDuringTheSoakKeepsTheNumberOfTargetsAndLaunchesNothing(t *testing.T) {
 	for _, c := range sampleOf(slices.Concat(countedCases(3), countedCases(trafficWorkers))) {
 		inBubble(t, c.name, func(t *testing.T) {
@@ -109,6 +110,7 @@ func TestARollbackDuringTheSoakKeepsTheNumberOfTargetsAndLaunchesNothing(t *test
 	}
 }
 
+//tier:full
 func TestALoadBalancerKeepsItsNumberOfTargetsAfterAKill(t *testing.T) {
 	ends := map[journal.Direction]string{journal.Forward: runstate.EndedDone, journal.Back: runstate.EndedRolledBack}
 
@@ -128,6 +130,8 @@ func TestALoadBalancerKeepsItsNumberOfTargetsAfterAKill(t *testing.T) {
 }
 
 // An update by kOps would give an enlarged group its size by terminating a node.
+//
+//tier:full
 func TestAPausedRunLeavesAGroupItsSizeAndAllItsTargets(t *testing.T) {
 	moments := map[string]func(*balancedSetup) bool{
 		"while the canary boots": func(b *balancedSetup) bool { return len(b.group("nodes-a").Replacing) > 0 },
@@ -185,6 +189,7 @@ func TestPodsThatEndUpOnFewerNodesDoNotStopARun(t *testing.T) {
 	})
 }
 
+//tier:full
 func TestARunStopsWithAllOldTargetsIfNoNewOneIsHealthy(t *testing.T) {
 	for _, c := range sampleOf(countedCases(3)) {
 		inBubble(t, c.name, func(t *testing.T) {

@@ -49,6 +49,7 @@ func inBubble(t *testing.T, name string, test func(*testing.T)) {
 	})
 }
 
+//tier:full
 func TestALoadBalancerKeepsAHealthyTargetInEachSeed(t *testing.T) {
 	local := frontEnd{local: true}
 
@@ -86,6 +87,7 @@ func (b *balancedSetup) stopBeforeControlPlane() *trace {
 	return progress
 }
 
+//tier:full
 func TestALoadBalancerKeepsAHealthyTargetInAMigrationAndItsRollback(t *testing.T) {
 	for _, c := range sampleOf([]trafficCase{
 		onlyWorkerOfGroup, onlyWorkerOfService, onlyWorkerWithLocal,
@@ -131,6 +133,7 @@ func TestALoadBalancerKeepsAHealthyTargetAfterAKill(t *testing.T) {
 	}
 }
 
+//tier:full
 func TestARunStopsIfTheLoadBalancerDoesNotUseTheReplacement(t *testing.T) {
 	ends := map[journal.Direction]string{journal.Forward: runstate.EndedDone, journal.Back: runstate.EndedRolledBack}
 

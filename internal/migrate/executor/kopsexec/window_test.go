@@ -147,6 +147,7 @@ func pauseAtRandom(t *testing.T, workers int, seed uint64) {
 	}
 }
 
+//tier:full
 func TestUntilPausesInTimeAndTheStatusKnowsWhatFollows(t *testing.T) {
 	run := func(workers int, seed uint64) {
 		t.Run(fmt.Sprintf("%d-workers/seed-%d", workers, seed), func(t *testing.T) {

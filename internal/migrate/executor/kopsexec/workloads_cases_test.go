@@ -90,6 +90,7 @@ func gceWithApps(t *testing.T, c appCluster) (*appSetup, func(*kopsexec.Config))
 	return a, func(c *kopsexec.Config) { c.Began = began }
 }
 
+//tier:full
 func TestOutsideAWSAPodWithoutANodeWaitsForTheReplacement(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

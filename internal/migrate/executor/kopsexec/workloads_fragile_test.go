@@ -282,6 +282,8 @@ func TestAWorkloadThatCrashesMinutesAfterItsMoveKeepsItsOtherNodes(t *testing.T)
 }
 
 // The image has left its registry, so only the pod's old node can run it.
+//
+//tier:full
 func TestAPodThatIsUnreadyOnlyBecauseItsDatabaseMovesIsKept(t *testing.T) {
 	for _, c := range []appCluster{{maxAway: 1}, {maxAway: 4}, {maxAway: 4, releasedRole: true}} {
 		t.Run(fmt.Sprintf("max-away %d, released role %t", c.maxAway, c.releasedRole), func(t *testing.T) {

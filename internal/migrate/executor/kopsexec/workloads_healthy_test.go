@@ -117,6 +117,8 @@ func TestADeploymentThatIsDeletedDuringItsMoveLeavesNoPod(t *testing.T) {
 }
 
 // A StatefulSet creates no pod while an earlier one still terminates.
+//
+//tier:full
 func TestANodeStaysWhileAnotherNodesPodTerminates(t *testing.T) {
 	forEachSeed(t, 6, func(t *testing.T, seed int) {
 		db := workloadtest.Workload{Name: "db", Kind: workloadtest.StatefulSet, Replicas: 6, OnePerNode: true, Startup: 20 * time.Second, Shutdown: 2 * time.Minute}

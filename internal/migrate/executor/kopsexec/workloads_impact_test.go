@@ -183,6 +183,7 @@ func chartWorkload(key, kind, replicas string, traits url.Values) workloadtest.W
 	return w
 }
 
+//tier:full
 func TestThePlanNamesTheWorkloadsThatGoDown(t *testing.T) {
 	single := []workloadtest.Workload{
 		{Name: "web", Replicas: 3},

@@ -117,6 +117,7 @@ func killDuringDrain(t *testing.T, w workloadtest.Workload, proceed func(*appSet
 	}
 }
 
+//tier:full
 func TestAProcessThatIsKilledWhilePodsStartIsResumedWithoutLoss(t *testing.T) {
 	for name, slow := range map[string]workloadtest.Workload{
 		"surge":    {Name: "legacy", Replicas: 4, Startup: 90 * time.Second},
@@ -135,6 +136,7 @@ var brokenWorkloads = map[string]workloadtest.Workload{
 	"eviction": {Name: "legacy", Replicas: 2, Startup: 20 * time.Second, Fault: workloadtest.Crash, Kind: workloadtest.StatefulSet},
 }
 
+//tier:full
 func TestAProcessThatIsKilledWhileAPodCannotStartIsResumedAndStops(t *testing.T) {
 	for name, broken := range brokenWorkloads {
 		t.Run(name, func(t *testing.T) {
@@ -150,6 +152,7 @@ func TestAProcessThatIsKilledWhileAPodCannotStartIsResumedAndStops(t *testing.T)
 	}
 }
 
+//tier:full
 func TestAProcessThatIsKilledWhileAPodCannotStartIsRolledBack(t *testing.T) {
 	for name, broken := range brokenWorkloads {
 		t.Run(name, func(t *testing.T) {

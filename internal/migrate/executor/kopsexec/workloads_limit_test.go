@@ -30,6 +30,8 @@ func TestALeaderWhoseStrategyAllowsNoOutageMovesOnlyIfTheOperatorAgrees(t *testi
 }
 
 // Whether the run stops depends on which pod's node comes first, since the successor of the hung pod is healthy.
+//
+//tier:full
 func TestAHungReplicaCountsAgainstTheLimit(t *testing.T) {
 	kinds := []workloadtest.Kind{workloadtest.Deployment, workloadtest.StatefulSet, workloadtest.Custom}
 

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/workloadtest"
 )
 
+//tier:full
 func TestHealthyWorkloadsThatTolerateACordonStopNoMigration(t *testing.T) {
 	forEachSeed(t, healthySeeds, func(t *testing.T, seed int) {
 		d := newDice(2000 + seed)

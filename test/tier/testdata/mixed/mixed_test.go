@@ -2,6 +2,7 @@ package mixed
 
 import "testing"
 
+//tier:full
 func TestPasses(t *testing.T) { t.Run("subtest", func(*testing.T) {}) }
 
 func TestFails(t *testing.T) { t.Error("got 1, want 2") }
