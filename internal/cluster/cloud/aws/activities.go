@@ -81,7 +81,8 @@ func (o *Operator) groupAfterLaunches(ctx context.Context, group string) (g type
 }
 
 // hasUnlistedLaunch reports whether a group is launching an instance that it does not list yet. The launch of a listed one can last as
-// long as a lifecycle hook.
+// long as a lifecycle hook. AWS describes a launch as "Launching a new EC2 instance: ID", with "into warm pool" or "from warm pool" before
+// the colon if a warm pool takes part.
 func hasUnlistedLaunch(g types.AutoScalingGroup, activities []types.Activity) bool {
 	for _, a := range activities {
 		description := aws.ToString(a.Description)

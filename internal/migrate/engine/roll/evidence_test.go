@@ -55,3 +55,28 @@ func TestADrainedNodeStaysWhileAWorkloadKeepsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestADrainedWorkerThatHasPodsAgainGetsOneMoreDrain(t *testing.T) {
+	tests := map[string]struct {
+		refilled   string
+		drains     int
+		observedAt time.Duration // after the end of the drain
+		want       bool
+	}{
+		"pods have started on it":                {"old-1", 1, time.Second, true},
+		"pods have started on another":           {"old-2", 1, time.Second, false},
+		"they keep coming":                       {"old-1", 2, time.Second, false},
+		"the observation is from before its end": {"old-1", 1, -time.Second, false},
+	}
+
+	for name, tt := range tests {
+		drained := time.Now()
+		v := &view{Time: drained.Add(tt.observedAt), Soak: Soak{Refilled: map[string]bool{tt.refilled: true}}}
+		history := &instanceHistory{done: map[verb]time.Time{drain: drained}, drains: tt.drains}
+		i := &instanceView{Outdated: true, Node: &Node{Name: "old-1", Cordoned: true}, instanceHistory: history}
+
+		if got := v.needsSecondDrain(i); got != tt.want {
+			t.Errorf("%s: got %t, want %t", name, got, tt.want)
+		}
+	}
+}

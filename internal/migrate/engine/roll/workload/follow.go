@@ -17,6 +17,7 @@ import (
 func (d *decider) follow(e *entry) {
 	d.reviewCanary(e)
 	d.reviewArrivals(e)
+	d.reviewHabit(e)
 	e.putMissingFirst()
 	e.Moves = slices.DeleteFunc(e.Moves, func(m *move) bool { return !d.followOldPod(e, m) })
 	if !e.hasMove(state.needsSuccessor) {

@@ -59,6 +59,8 @@ type entry struct {
 	// Soak is zero until a pod is up on a new node. IsUnsteady is true if a pod that has moved had crashed on its old node too.
 	Soak       soak `json:"soak,omitzero"`
 	IsUnsteady bool `json:"unsteady,omitempty"`
+	// Habit says how often such a pod had crashed.
+	Habit habit `json:"habit,omitzero"`
 	// NoPilot is true if a pilot could not move, so that its first pod moves with a drain.
 	NoPilot bool `json:"noPilot,omitempty"`
 
@@ -103,7 +105,7 @@ type move struct {
 	RunsOnce bool `json:"runsOnce,omitempty"`
 	// Standby is true for a pod that ran without being ready, so that its successor only has to run.
 	Standby bool `json:"standby,omitempty"`
-	// Steady is true if the pod did not crash on its old node.
+	// Steady is true if the pod did not crash on its old node, or far less often than its successor does.
 	Steady bool `json:"steady,omitempty"`
 	// RestartsAtArrival are those of a successor that has been up before. WasPutBack is true if one has been sent to an old node.
 	RestartsAtArrival int  `json:"restartsAtArrival,omitempty"`

@@ -40,7 +40,8 @@ type Pod struct {
 	references      []metav1.OwnerReference
 	labels          map[string]string
 	node            string
-	created         time.Time
+	// started is when the kubelet took it over, and zero before.
+	created, started time.Time
 
 	// unwatched pods are static pods, Muster's own, and dns-controller.
 	unwatched bool
@@ -115,8 +116,11 @@ func Summarize(p *corev1.Pod) Pod {
 
 	// The kubelet reports a pod as unready in its first status, so a later change shows that it has been ready.
 	const firstStatus = 5 * time.Second
+	if p.Status.StartTime != nil {
+		s.started = p.Status.StartTime.Time
+	}
 	s.readyChanged = health.ReadyCondition(p).LastTransitionTime.Time
-	s.wasReady = s.ready || p.Status.StartTime != nil && s.readyChanged.Sub(p.Status.StartTime.Time) > firstStatus
+	s.wasReady = s.ready || !s.started.IsZero() && s.readyChanged.Sub(s.started) > firstStatus
 
 	s.addContainers(p)
 	return s

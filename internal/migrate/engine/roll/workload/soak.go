@@ -67,7 +67,8 @@ func (d *decider) endSoak(e *entry) {
 		restarts, isWatched := watched[p.UID]
 		return isWatched && (d.isUnreadyOnNewNode(e, p) || d.crashesWithinSoak(p, restarts))
 	}
-	e.Soak.IsOver = !d.seen.hasOldWorkers || !slices.ContainsFunc(d.seen.byWorkload[e.Workload], isInDoubt)
+	mostMayHang := len(d.mostWithHabit(e, d.runsUnready)) > 0
+	e.Soak.IsOver = !d.seen.hasOldWorkers || !mostMayHang && !slices.ContainsFunc(d.seen.byWorkload[e.Workload], isInDoubt)
 }
 
 // canSoak reports whether a pod is one that serves, and gets a successor on another node.
@@ -76,7 +77,7 @@ func (d *decider) canSoak(p *observedPod) bool {
 	return p.live && p.hasOwner() && !p.runsOnce && !staysWithNode && !d.rules.Ignores(p.workload, p.Name)
 }
 
-// followSoak begins the soak of a workload, and begins it again after a crash.
+// followSoak begins the soak of a workload, and begins it again after a crash that is not its habit.
 func (d *decider) followSoak(e *entry) {
 	if d.seen.soak == 0 {
 		return
@@ -94,7 +95,8 @@ func (d *decider) followSoak(e *entry) {
 		if n.new && p.up && (firstReady.IsZero() || p.readySince.Before(firstReady)) {
 			firstReady = p.readySince
 		}
-		if n.new && p.crashes > 0 && p.lastExit.After(e.Soak.Began) {
+		isUsual := e.IsUnsteady && !e.Habit.isEarly(p.lastRun)
+		if n.new && p.crashes > 0 && p.lastExit.After(e.Soak.Began) && !isUsual {
 			recovered = later(recovered, d.readySinceOrNow(p))
 		}
 	}
@@ -106,7 +108,7 @@ func (d *decider) followSoak(e *entry) {
 		}
 	case hasOldPod && !hasNewPod: // its pods were put back, or the nodes that were new are now replaced themselves
 		e.Soak, e.NoPilot = soak{}, false
-	case !e.Soak.IsOver && !e.IsUnsteady:
+	case !e.Soak.IsOver:
 		e.Soak.Recovered = later(e.Soak.Recovered, recovered)
 	}
 }

@@ -64,6 +64,7 @@ func TestTranscripts(t *testing.T) {
 			"node":     silent(func(words []string) { p.setNode(words[0], words[1:]...) }),
 			"pod":      silent(func(words []string) { p.setPod(words[0], words[1:]...) }),
 			"drain":    silent(func(words []string) { p.drain(words[0], words[1:]...) }),
+			"drained":  silent(func([]string) { p.drains = nil }),
 			"accept":   silent(func(words []string) { p.accepted = words }),
 			"volume":   silent(func(words []string) { p.addVolume(words[0], words[1]) }),
 			"ignore":   silent(func(words []string) { p.ignored = words }),
@@ -194,13 +195,16 @@ func (p *player) look(after string) (string, error) {
 }
 
 func (p *player) describeSoak(d decision, say func(string, ...any)) {
+	names := func(set map[string]bool) []string {
+		return slices.DeleteFunc(slices.Sorted(maps.Keys(set)), func(name string) bool { return !set[name] })
+	}
+	if refilled := names(d.soak.Refilled); len(refilled) > 0 {
+		say("pods have started again on %v", refilled)
+	}
 	if d.soak.Workloads == 0 {
 		return
 	}
 
-	names := func(set map[string]bool) []string {
-		return slices.DeleteFunc(slices.Sorted(maps.Keys(set)), func(name string) bool { return !set[name] })
-	}
 	say("%d soaking for %s; kept %v, delayed %v, resting %v",
 		d.soak.Workloads, d.soak.Until.Sub(p.now), names(d.soak.Keeps), names(d.soak.Delays), names(d.resting))
 }

@@ -233,6 +233,7 @@ func (d *decider) sendOut(t *turn, m *move, p *observedPod, c condition) {
 
 	t.entry.UpWithoutMoves, m.Steady = t.upWithoutMoves, d.isSteady(p)
 	t.entry.IsUnsteady = t.entry.IsUnsteady || !m.Steady
+	d.noteHabit(t.entry, p)
 	t.places.send(p)
 	m.apply(c, d.now)
 }

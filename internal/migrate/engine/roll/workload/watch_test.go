@@ -342,8 +342,11 @@ func TestADecisionCostsWhatItsPodsDo(t *testing.T) {
 			p.setNode(fmt.Sprint("old-", n), "detached")
 			p.drain(fmt.Sprint("old-", n))
 		}
-		for range nodes/mostReleases + 1 {
+		for look := range nodes/mostReleases + 1 {
 			p.look("")
+			if released := len(p.ledger.Released); released > (look+1)*300 {
+				t.Fatalf("%d decisions have released %d pods, want at most 300 each", look+1, released)
+			}
 		}
 		for n := range nodes / 10 * 10 {
 			add(fmt.Sprint("web-next-", n), fmt.Sprint("new-", n/10), "unready")
