@@ -52,9 +52,28 @@ func (c *Cluster) finishStarting(p *pod) {
 		p.noteStart(c.now)
 	}
 
-	if c.suffers(p, CrashLater) {
-		started := p.container().State.Running.StartedAt
+	c.planFailure(p)
+}
+
+// planFailure schedules the crash or the hang of a pod that has begun to work.
+func (c *Cluster) planFailure(p *pod) {
+	started := p.container().State.Running.StartedAt
+
+	switch {
+	case c.suffers(p, CrashLater):
 		c.whileAlive(p, p.imageOf.WorksFor, func() { c.crash(p, started) })
+	case c.suffers(p, HangLater):
+		c.whileAlive(p, p.imageOf.WorksFor, func() {
+			p.isHung = true
+			p.workload.noteSetback(1, c.now)
+			p.setWorks(false, c.now)
+			c.updateReadiness(p)
+		})
+	case p.workload.CrashesEvery > 0:
+		c.whileAlive(p, p.workload.CrashesEvery, func() {
+			p.failures = 0
+			c.crash(p, started)
+		})
 	}
 }
 
@@ -65,7 +84,7 @@ func (c *Cluster) updateReadiness(p *pod) {
 	}
 
 	isStandby := p.workload.HasLeader && p.workload.leader != p
-	ready := !p.lacksDependency && !isStandby
+	ready := !p.lacksDependency && !isStandby && !p.isHung
 	if !ready {
 		c.warnUnready(p)
 	}

@@ -98,10 +98,13 @@ type Workload struct {
 	FaultEverywhere bool
 	// FaultAttempts limits the fault to a pod's first attempts. Default 0: it lasts. [NeverReady] ignores it.
 	FaultAttempts int
-	// WorksFor is how long a pod with the fault [CrashLater] works.
+	// WorksFor is how long a pod with the fault [CrashLater] or [HangLater] works.
 	WorksFor time.Duration
 	// CrashesSlowly lets such a pod run for that long after each restart too. Default: three seconds.
 	CrashesSlowly bool
+	// CrashesEvery is how long a pod works on any node until it crashes, as with a memory leak. It is above the ten minutes after which
+	// the kubelet forgets a crash. Default: forever.
+	CrashesEvery time.Duration
 
 	Recreate bool // is the strategy of a Deployment; default RollingUpdate
 	// ServiceSelectsHash makes the Service of a Deployment select by pod-template-hash too.
@@ -145,7 +148,9 @@ const (
 	// Crash ends the container three seconds after each start.
 	Crash Fault = "Crash"
 	// CrashLater lets a pod become ready and work for [Workload.WorksFor]. From then on it is like [Crash].
-	CrashLater           Fault = "CrashLater"
+	CrashLater Fault = "CrashLater"
+	// HangLater makes a pod fail its readiness probe after that time. It has no liveness probe.
+	HangLater            Fault = "HangLater"
 	NeverReady           Fault = "NeverReady"
 	SandboxFails         Fault = "FailedCreatePodSandBox"
 	MountFails           Fault = "FailedMount"

@@ -89,6 +89,45 @@ func TestAnApplicationThatCrashesWithinTheSoakKeepsHalfOfItsPodsOrIsPutBack(t *t
 	}
 }
 
+// checkStopsThenMigrates follows the advice of a stop for a workload that fails on new nodes: it fixes the workload, and continues.
+func checkStopsThenMigrates(t *testing.T, w workloadtest.Workload, reason string) {
+	a := setupWithApps(t, appCluster{workers: 3, workloads: append(bystanders(3), w)})
+
+	result, progress := a.pass(journal.Forward, nil)
+
+	a.checkStopNames(map[string]string{victim: reason}, result, progress)
+	a.checkNothingIsLeft()
+	for _, p := range a.apps.Pods(victim) {
+		if !slices.Contains(a.oldWorkers, p.Spec.NodeName) {
+			t.Errorf("pod %s is still on %q\n%s\n%s", p.Name, p.Spec.NodeName, a.apps.History(victim), progress)
+		}
+	}
+	if least := a.apps.Record(victim).LeastReady; least == 0 {
+		t.Errorf("%s was down\n%s\n%s", victim, a.apps.History(victim), progress)
+	}
+
+	a.apps.SetFault(victim, "")
+	a.wantMigrated(nil)
+}
+
+func TestAnApplicationThatHangsOnNewNodesIsPutBackAndMovesOnceItIsFixed(t *testing.T) {
+	forEachKind(t, func(t *testing.T, kind workloadtest.Kind) {
+		w := workloadtest.Workload{Name: "legacy", Kind: kind, Replicas: 4, Fault: workloadtest.HangLater, WorksFor: 2 * time.Minute}
+		checkStopsThenMigrates(t, w, "has stopped being ready")
+	})
+}
+
+// The run that continues shows that its usual crashes stop nothing.
+func TestAnApplicationThatAlsoCrashesOnOldNodesIsPutBackIfItDoesFarWorse(t *testing.T) {
+	forEachKind(t, func(t *testing.T, kind workloadtest.Kind) {
+		w := workloadtest.Workload{
+			Name: "legacy", Kind: kind, Replicas: 4, CrashesEvery: 25 * time.Minute,
+			Fault: workloadtest.CrashLater, WorksFor: time.Minute, CrashesSlowly: true,
+		}
+		checkStopsThenMigrates(t, w, "exit code")
+	})
+}
+
 // duringSoak returns the workloads' API. It calls do once, some time after the first old worker has been cordoned.
 func (a *appSetup) duringSoak(delay time.Duration, do func()) http.RoundTripper {
 	var began time.Time

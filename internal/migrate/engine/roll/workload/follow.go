@@ -15,9 +15,9 @@ import (
 // This file brings the moves up to date with an observation: which old pods are gone, which pods succeed them, and which moves are done.
 
 func (d *decider) follow(e *entry) {
+	d.reviewHabit(e)
 	d.reviewCanary(e)
 	d.reviewArrivals(e)
-	d.reviewHabit(e)
 	e.putMissingFirst()
 	e.Moves = slices.DeleteFunc(e.Moves, func(m *move) bool { return !d.followOldPod(e, m) })
 	if !e.hasMove(state.needsSuccessor) {

@@ -39,30 +39,32 @@ func (d *decider) noteHabit(e *entry, p *observedPod) {
 // isEarly reports whether a run is far shorter than those on the old workers.
 func (h habit) isEarly(run time.Duration) bool { return run*farMoreOften < h.Run }
 
-// mostWithHabit returns the pods on new nodes that match, if they are at least half of those that are compared with the workload's habit.
-// Among many pods, some are always unlucky.
-func (d *decider) mostWithHabit(e *entry, matches func(*entry, *observedPod) bool) (pods []*observedPod) {
+// podsWithHabit returns the pods on new nodes that are compared with their workload's habit.
+func (d *decider) podsWithHabit(e *entry) (pods []*observedPod) {
 	if e.Habit.Run == 0 || !d.seen.hasOldWorkers {
 		return nil
 	}
 
-	compared := 0
 	for _, p := range d.seen.byWorkload[e.Workload] {
 		isWatched := d.isSoaking(e) || d.now.Sub(p.started) < probation
-		if !isWatched || p.owner != e.Habit.Owner || !d.canSoak(p) || !d.seen.nodes[p.node].new {
-			continue
-		}
-
-		compared++
-		if matches(e, p) {
+		if isWatched && p.owner == e.Habit.Owner && d.canSoak(p) && d.seen.nodes[p.node].new {
 			pods = append(pods, p)
 		}
 	}
 
-	if 2*len(pods) < compared {
-		return nil
-	}
 	return pods
+}
+
+// holdsForMost reports whether at least half of those pods match. Among many pods, some are always unlucky.
+func (d *decider) holdsForMost(e *entry, matches func(*entry, *observedPod) bool) bool {
+	pods, matching := d.podsWithHabit(e), 0
+	for _, p := range pods {
+		if matches(e, p) {
+			matching++
+		}
+	}
+
+	return matching > 0 && 2*matching >= len(pods)
 }
 
 // runsUnready reports whether a pod has stopped being ready on a new node, and is not waiting for its next start.
@@ -83,28 +85,25 @@ func (d *decider) breaksHabit(e *entry, p *observedPod) bool {
 	return e.Habit.isEarly(meanRun) && e.Habit.isEarly(p.lastRun) && d.keepsCrashing(p, 0)
 }
 
-// reviewHabit has the pods judged that do far worse than their predecessors.
+// reviewHabit puts a workload's new pods on probation like those of a steady one, if they do far worse than their predecessors.
 func (d *decider) reviewHabit(e *entry) {
-	worse := d.mostWithHabit(e, d.breaksHabit)
-	if len(worse) == 0 {
+	if !d.holdsForMost(e, d.breaksHabit) {
 		return
 	}
 
 	watched := e.onProbation()
-	for _, p := range worse {
+	for _, p := range d.podsWithHabit(e) {
 		_, isJudged := watched[p.UID]
-		awaitsPod := func(m *move) bool { return m.Successor == p.podID || m.Pod.Name == p.Name }
+		awaited := slices.IndexFunc(e.Moves, func(m *move) bool { return m.Successor == p.podID })
 
-		switch i := slices.IndexFunc(e.Moves, awaitsPod); {
+		switch {
 		case isJudged:
-		case i >= 0:
-			e.Moves[i].Steady = true
-		default:
-			m := &move{Pod: podID{Namespace: p.Namespace, Name: p.Name}}
-			if d.runsUnready(e, p) && !e.Habit.isEarly(p.lastRun) { // it hangs, and its crashes were the usual ones
-				m.RestartsAtArrival = p.restarts
-			}
-			d.reopenMove(e, m, p)
+		case awaited >= 0:
+			e.Moves[awaited].Steady = true
+		case e.Habit.isEarly(p.lastRun):
+			e.addArrival(p, 0)
+		default: // its crashes so far were the usual ones
+			e.addArrival(p, p.restarts)
 		}
 	}
 }

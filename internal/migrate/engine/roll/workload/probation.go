@@ -51,7 +51,7 @@ func (d *decider) noteArrival(e *entry, m *move) {
 		e.Canary = &canary{Pod: s.podID, Replaces: m.Pod, Node: m.Node, Until: d.now.Add(probation), Restarts: s.restarts}
 		e.HadCanary = true
 	case e.Canary == nil || e.Canary.Pod != s.podID:
-		e.addArrival(s)
+		e.addArrival(s, s.restarts)
 	}
 }
 
@@ -115,16 +115,17 @@ func (d *decider) noteUnmovedArrivals(e *entry) {
 	for _, p := range d.seen.byWorkload[e.Workload] {
 		_, isWatched := watched[p.UID]
 		if !isWatched && p.up && d.canSoak(p) && d.seen.nodes[p.node].new && isSteady[p.owner] && e.Known.has(p) {
-			e.addArrival(p)
+			e.addArrival(p, p.restarts)
 		}
 	}
 }
 
-func (e *entry) addArrival(p *observedPod) {
+// addArrival puts a pod on probation. Its earlier restarts do not count against it.
+func (e *entry) addArrival(p *observedPod, earlierRestarts int) {
 	if e.Arrivals == nil {
 		e.Arrivals = map[types.UID]int{}
 	}
-	e.Arrivals[p.UID] = p.restarts
+	e.Arrivals[p.UID] = earlierRestarts
 }
 
 // onProbation returns the pods that are compared with a steady pod, each with the restarts that it had when it was first up.

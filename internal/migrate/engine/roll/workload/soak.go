@@ -67,7 +67,7 @@ func (d *decider) endSoak(e *entry) {
 		restarts, isWatched := watched[p.UID]
 		return isWatched && (d.isUnreadyOnNewNode(e, p) || d.crashesWithinSoak(p, restarts))
 	}
-	mostMayHang := len(d.mostWithHabit(e, d.runsUnready)) > 0
+	mostMayHang := d.holdsForMost(e, d.runsUnready)
 	e.Soak.IsOver = !d.seen.hasOldWorkers || !mostMayHang && !slices.ContainsFunc(d.seen.byWorkload[e.Workload], isInDoubt)
 }
 
