@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/limit"
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
+	"github.com/muster-dev/muster/internal/testing/workloadtest"
 )
 
 // musterChecks pass before the confirmation. It is the time of the dry run in test/figures.md.
@@ -41,6 +42,7 @@ type wholeSize struct {
 }
 
 var wholeSizes = []wholeSize{
+	{workers: 2, variants: []string{"as-real-nodes"}},
 	{3, 0.5, 49 * time.Minute, []string{"plain", "three-groups", "calico", "balancers", "all-three", "to-1.37", "max-away-1"}},
 	{40, 0.1, 237 * time.Minute, []string{"plain", "all-three", "to-1.37", "max-away-1"}},
 	{200, 0.025, 0, []string{"plain"}},
@@ -54,7 +56,12 @@ var wholeVariants = map[string]wholeVariant{
 	"all-three":    {threeGroups: true, calico: true, balancers: true},
 	"to-1.37":      {toKops: kops.Release137},
 	"max-away-1":   {maxAway: 1},
+
+	"as-real-nodes": {workloads: []workloadtest.Workload{scenariosWorkload}},
 }
+
+// scenariosWorkload is that of test/e2e, whose scenarios one-command-3 and guide-3 show how true the simulation is.
+var scenariosWorkload = workloadtest.Workload{Name: "web", Replicas: 2, Startup: 2 * time.Second, Budget: &workloadtest.Budget{MinAvailable: 1}}
 
 // TestBenchWholeMigration times README's command and kOps's guide on the same fakes. Its times are virtual, so its goals hold on any machine.
 //

@@ -47,6 +47,8 @@ type wholeVariant struct {
 	maxAway     int
 	// podsPerWorker is how many pods of Deployments each worker has. Half as many again would fit. Default 8.
 	podsPerWorker int
+	// workloads take the place of those pods, and of the databases.
+	workloads []workloadtest.Workload
 }
 
 // wholeCluster is a cluster with three control-plane nodes, an NLB and workloads, on an AWS that takes its time.
@@ -85,6 +87,9 @@ func wholeWorkloads(workers, podsPerWorker int) (all []workloadtest.Workload) {
 func newWholeCluster(t *testing.T, workers int, v wholeVariant, pause time.Duration) *wholeCluster {
 	pods := cmp.Or(v.podsPerWorker, 8)
 	c := appCluster{seed: 1, workers: workers, zones: 1, sameZone: true, podsPerNode: pods * 3 / 2, workloads: wholeWorkloads(workers, pods)}
+	if v.workloads != nil {
+		c.workloads = v.workloads
+	}
 	if v.threeGroups {
 		c.zones = 3
 	}
