@@ -202,7 +202,10 @@ func (size wholeSize) judge(t *testing.T, variant string, f wholeFigures) {
 		t.Fatalf("Muster has not finished after %s", musterPatience)
 	}
 
-	if off := f.muster.estimate.Seconds()/took.Seconds() - 1; math.Abs(off) > mostEstimateError {
+	// The estimate allows for pods that take time to start and to stop, and those of the scenarios take none.
+	off := f.muster.estimate.Seconds()/took.Seconds() - 1
+	mayBeEarly := variant == "as-real-nodes" && off > 0
+	if math.Abs(off) > mostEstimateError && !mayBeEarly {
 		t.Errorf("the plan's estimate is off by %+.0f %%; want at most %.0f %%", 100*off, 100*mostEstimateError)
 	}
 
