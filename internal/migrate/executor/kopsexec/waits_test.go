@@ -1,6 +1,7 @@
 package kopsexec_test
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -15,12 +16,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/record/runstate"
 )
 
-// waitTrace remembers the last wait that has ended, and those that have not.
+// waitTrace remembers the waits that have ended last, which is at the same moment, and those that have not ended.
 type waitTrace struct {
 	*trace
 	guard sync.Mutex
 	open  map[string]roll.Wait
-	last  roll.Wait
+	last  []roll.Wait
 	ended time.Time
 }
 
@@ -32,7 +33,10 @@ func (p *waitTrace) Awaiting(w roll.Wait) {
 	if w.What != "" {
 		p.open[w.Subject] = w
 	} else if was, ok := p.open[w.Subject]; ok {
-		p.last, p.ended = was, time.Now()
+		if time.Now().After(p.ended) {
+			p.last, p.ended = nil, time.Now()
+		}
+		p.last = append(p.last, was)
 		delete(p.open, w.Subject)
 	}
 }
@@ -57,8 +61,17 @@ func TestARunStopsWhenItsWaitHasSaid(t *testing.T) {
 				if err != nil || r.Stop.Urgent != tt.urgent || !strings.Contains(r.Stop.String(), tt.nodes) {
 					t.Errorf("the stop says %q, %v; want %q", r.Stop, err, tt.nodes)
 				}
-				if late := p.ended.Sub(p.last.Until); late < 0 || late > s.poll || !strings.Contains(p.last.What, tt.what) || p.last.Budget != tt.budget || len(p.open) > 0 {
-					t.Errorf("the last wait was %+v, and ended at %s; still open: %v", p.last, p.ended, p.open)
+
+				for _, w := range p.last {
+					if late := p.ended.Sub(w.Until); late < 0 || late > s.poll || !strings.Contains(w.What, tt.what) {
+						t.Errorf("a last wait was %+v, and ended at %s; want one that says %q and ends when it has said", w, p.ended, tt.what)
+					}
+				}
+
+				// Both workers are drained at once, but the budget refuses only the pod whose turn it is.
+				namesBudget := func(w roll.Wait) bool { return w.Budget == tt.budget }
+				if !slices.ContainsFunc(p.last, namesBudget) || len(p.open) > 0 {
+					t.Errorf("the last waits were %+v, and %v are still open; want one with the budget %q, and none open", p.last, p.open, tt.budget)
 				}
 			})
 		})
