@@ -75,7 +75,7 @@ func (c *cluster) featureFlags() string {
 // installKops copies a kops binary, and makes the copy overlook its built-in hashes of Kubernetes, containerd and the
 // like. It then asks the mirror for them, as it does for any version that is newer than itself.
 func (c *cluster) installKops(kops string) {
-	data, err := os.ReadFile(kopsDir() + strings.TrimPrefix(kops, scratch()))
+	data, err := os.ReadFile(kopsDir + strings.TrimPrefix(kops, scratch()))
 	c.must(err)
 	c.must(os.WriteFile(kops, bytes.ReplaceAll(data, []byte("filestores:\n"), []byte("overlooked:\n")), 0o755))
 }
