@@ -50,8 +50,10 @@ func rollBackAndMigrate(c *cluster) {
 	if c.otherCloud == kopscluster.OpenStack { // first in hybrid mode
 		workers *= 2
 	}
-	dryRun := c.output(muster, "migrate", "--dry-run", "--kops", kops136, "--kops-before", kops135)
-	newRun := regexp.MustCompile(`--run \w+`).FindString(dryRun) // --yes alone does not undo a rollback
+
+	// --yes alone does not undo a rollback. The run's ID is that of its plan, which includes the soak.
+	dryRun := c.output(muster, append([]string{"migrate", "--dry-run", "--kops", kops136, "--kops-before", kops135}, c.soakFlags()...)...)
+	newRun := regexp.MustCompile(`--run \w+`).FindString(dryRun)
 	c.wantUndisturbed(c.measure("migrate", func() {
 		for c.runToApproval("migrate", append(strings.Fields(newRun), c.soakFlags()...)...) {
 			c.run(muster, "approve")
